@@ -126,7 +126,7 @@ def read(path: Path) -> Case:
         else:
             about.append(text)
     folder = path.with_suffix("")
-    files = sorted(file for file in folder.rglob("*") if file.is_file()) if folder.is_dir() else []
+    files = sorted(file for file in folder.rglob("*") if file.is_file() and file.suffix != ".pyc")
     return Case(
         path=path,
         runs=tuple(tuple(shlex.split(words)) for words in keys["run"] or [""]),
