@@ -237,7 +237,7 @@ def _mapping(loader: _Loader, node: yaml.MappingNode) -> Any:
         if key in mapping and not merged:
             report_duplicate_key(
                 DataError(
-                    f"the key '{key}' occurs twice in this mapping",
+                    f"Found duplicate mapping key '{key}'",
                     at=loader.place(key_node),
                     hint=f"it was first given at {mapping.key_at[key]}; keep one of them",
                 )

@@ -144,25 +144,27 @@ class AnsibleSettings:
 
 def ansible_settings() -> AnsibleSettings:
     """Return the settings for this command. The first call reads them with ``read_settings``."""
-    cache = click.get_current_context().find_root().meta
+    context = click.get_current_context()
+    cache = context.find_root().meta
     settings: AnsibleSettings | None = cache.get(__name__)
     if settings is None:
         settings = cache[__name__] = read_settings(os.environ)
-        _configure_duplicate_keys(settings.get("duplicate_yaml_dict_key", "error"))
+        _configure_duplicate_keys(context, settings.get("duplicate_yaml_dict_key", "warn"))
     return settings
 
 
-def _configure_duplicate_keys(reaction: str) -> None:
-    """Choose what happens if a mapping in YAML contains a key twice: error, warn or ignore."""
-    if reaction not in ("warn", "ignore"):
+def _configure_duplicate_keys(context: click.Context, reaction: str) -> None:
+    """Choose how this command reacts to a duplicate key in YAML: error, warn or ignore."""
+    if reaction not in ("warn", "ignore") or context.params.get("strict"):
         return
     from provision import located
 
     def report(error: DataError) -> None:
         if reaction == "warn":
-            click.echo(f"[WARNING]: {error.at}: {error.message}", err=True)
+            click.echo(f"[WARNING]: {error.at}: {error.message}; the last value is used", err=True)
 
-    located.report_duplicate_key = report
+    previous, located.report_duplicate_key = located.report_duplicate_key, report
+    context.call_on_close(lambda: setattr(located, "report_duplicate_key", previous))
 
 
 def read_settings(environment: Mapping[str, str]) -> AnsibleSettings:

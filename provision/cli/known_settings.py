@@ -133,7 +133,7 @@ SETTINGS = (
         (
             "duplicate_dict_key",
             "text",
-            "warn or ignore: accept mappings that contain a key twice, and use the last value",
+            "warn (default), error or ignore: the reaction to a mapping with a duplicate key",
             "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
         ),
         ("verbosity", "count", "the number of -v options"),

@@ -160,17 +160,17 @@ def command(
     """Run Ansible playbooks.
 
     Options, output, and exit codes are those of `ansible-playbook`: the exit code is 0 if all hosts
-    succeed, 2 if a host fails, 4 if a host is unreachable, and 5 if a playbook or an inventory is
-    not valid.
+    succeed, 2 if a host fails, and 4 if a host is unreachable or a playbook or an inventory is not
+    valid. Unlike `ansible-playbook`, it exits with 5 if no play has any hosts.
     """
     from provision.cli.playbook_reader import PlaybookReader
     from provision.playbook.errors import IgnoredKeyword
 
     settings(ctx).error_label = "[ERROR]:"  # as ansible-playbook and this command's failed tasks
     dask_cluster = scheduler_from(scheduler, scheduler_ca, scheduler_cert, scheduler_key)
+    configured = ansible_settings()
     vault = vault_from(vault_files, vault_ids, ask_vault_pass)
     values["extra_vars"] = parse_extra_vars(extra_vars, vault)
-    configured = ansible_settings()
     configured.set_defaults(values)
     reader = PlaybookReader(playbooks, vault, configured, values["extra_vars"], strict)
     if syntax_check:

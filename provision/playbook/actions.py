@@ -145,32 +145,28 @@ def _read_explicit(
     module: str | None,
 ) -> Action:
     """Read ``action: copy src=a dest=b`` or ``action: {module: copy, src: a, args: {dest: b}}``."""
-    name: Any = None
-    args: Any = None
-    if isinstance(value, str):
-        place = location_of(value) or at
-        if match := _NAME_AND_REST.fullmatch(value):
-            name = LocatedStr(match[1], place)
-            args = LocatedStr(match[2].strip(), place) or None
-    elif isinstance(value, dict):
-        name = value.get("module")
-        args = located_copy(value, at)
-        args.pop("module", None)
-        if isinstance(args.get("args"), dict):  # a list is a parameter of that name
-            inner = located_copy(args.pop("args"), at)
-            args.update(inner)
-            args.key_at.update(inner.key_at)
-        elif is_template(args.get("args")):  # in Ansible its precedence is lower than a mapping's
-            template = args.pop("args")
-            args = merge_arguments(args, template, at)
-    if not isinstance(name, str) or not name:
+    beside = located_copy(value if isinstance(value, dict) else {"module": value}, at)
+    text = beside.pop("module", None)
+    match = _NAME_AND_REST.fullmatch(text) if isinstance(text, str) else None
+    if match is None:
         raise PlaybookError(
             f"{key} does not name a module", at=at, hint=f"write {key}: MODULE key=value ..."
         )
+    place = location_of(text) or at
+    name = LocatedStr(match[1], place)
     local = key == "local_action"
     if module is None and is_template(name):
         return Action(ForeignSpec(name), located_copy({}, at), at, name, local)
     spec = catalog.find(module or name, collections)
     if spec is None:
         raise _unknown_module_error(module or name, catalog, at)
-    return Action(spec, read_arguments(spec, args, at, catalog), at, name, local)
+    inline = read_arguments(spec, LocatedStr(match[2].strip(), place) or None, at, catalog)
+    inner = beside.get("args")
+    if isinstance(inner, dict) or is_template(inner):  # a list is a parameter of that name
+        del beside["args"]
+    args = merge_arguments(inline, beside or None, at)
+    if isinstance(inner, dict):
+        args = merge_arguments(located_copy(inner, at), args, at)
+    elif is_template(inner):  # in Ansible its precedence is lower than a mapping's
+        args = merge_arguments(args, inner, at)
+    return Action(spec, args, at, name, local)

@@ -81,12 +81,15 @@ _OWN_GROUPS: Mapping[str, tuple[str, ...]] = {
 }
 """Groups that work without an installed collection, and the prefixes of their modules."""
 _SHORT_GROUPS = {
+    "acme": ("community.crypto.acme",),
     "aws": ("amazon.aws.aws", "community.aws.aws"),
     "azure": ("azure.azcollection.azure",),
+    "cpm": ("wti.remote.cpm",),
     "docker": ("community.docker.docker",),
     "gcp": ("google.cloud.gcp",),
     "k8s": ("kubernetes.core.k8s", "community.okd.k8s"),
     "os": ("openstack.cloud.os",),
+    "ovirt": ("ovirt.ovirt.ovirt",),
     "vmware": ("community.vmware.vmware",),
 }
 """Group names from before Ansible had collections, and the full names."""
@@ -271,7 +274,8 @@ def _declared_members(
     for entry in entries:
         if isinstance(entry, dict):
             for other in _extended_groups(entry):
-                members |= _declared_members(other, collections, (*extending, group)) or set()
+                full = other if "." in other else f"{collection}.{other}"
+                members |= _declared_members(full, collections, (*extending, group)) or set()
         else:
             members.add(entry if "." in str(entry) else f"{collection}.{entry}")
     return members

@@ -245,12 +245,11 @@ def _check_meta_handler(action: Action, state: LoadState, errors: list[PlaybookE
         errors: as for ``read_or_defer``.
     """
     word = action.args.get("free_form") if isinstance(action.args, dict) else None
-    error = PlaybookError(f"{word} cannot be used as a handler", at=action.at)
     if word == "end_role":
-        raise error
+        raise PlaybookError("Cannot execute 'end_role' from a handler", at=action.at)
     if word == "flush_handlers":
         with state.errors.defer(errors):
-            raise error
+            raise PlaybookError("flush_handlers cannot be used as a handler", at=action.at)
 
 
 def _read_fields(

@@ -96,7 +96,7 @@ def add_reason(result: Result) -> Result:
         if rc not in (None, 0):
             result["msg"] = f"exit status {rc}"
         elif result.get("failed_when_result") is True:
-            result["msg"] = "failed_when holds"
+            result["msg"] = "failed_when is true"
         else:
             result["msg"] = "failed without a message"
     return result

@@ -52,7 +52,7 @@ def describe(
         return TemplateError("this template includes or calls itself endlessly", at=at)
     if isinstance(error, SecurityError):
         return TemplateError(f"templates must not do this: {error}", at=at)
-    return TemplateError(f"{_short(source)} failed: {_reason(error)}", at=at)
+    return TemplateError(f"Error rendering template: {_reason(error)}, in {_short(source)}", at=at)
 
 
 def line_of(error: BaseException, fallback: str | None) -> tuple[str | None, int]:

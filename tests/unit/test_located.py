@@ -64,7 +64,7 @@ def test_own_keys_override_merged_keys() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a: 1\na: 2\n", "occurs twice"),
+        ("a: 1\na: 2\n", "duplicate mapping key"),
         ("a: [", "YAML parsing failed"),
         ("a: 1\n---\nb: 2\n", "YAML parsing failed"),
         ("? [a]\n: 1\n", "key cannot be"),

@@ -36,12 +36,12 @@ def run(context: TaskContext) -> Result:
     if errors:
         result.update(
             failed=True,
-            msg="arguments do not fit what is declared:\n" + "\n".join(errors),
+            msg="Validation of arguments failed:\n" + "\n".join(errors),
             argument_errors=errors,
             argument_spec_data=options,
         )
     else:
-        result["msg"] = "all arguments fit what is declared"
+        result["msg"] = "all arguments are valid"
     return result
 
 
@@ -86,7 +86,7 @@ def _check(
             if isinstance(entry, dict):
                 yield from _check(inner, dict(entry), (*path, name), option, undeclared)
             else:
-                yield f"'{name}' holds what is no dictionary{suffix}"
+                yield f"'{name}' must contain only dictionaries{suffix}"
 
 
 def _remove_undeclared(
@@ -101,8 +101,8 @@ def _remove_undeclared(
     if not undeclared:
         return
     names = ", ".join(".".join((*path, name)) for name in undeclared)
-    hint = did_you_mean(undeclared[0], options) or f"there are: {', '.join(sorted(options))}"
-    yield f"not declared: {names}; {hint}"
+    hint = did_you_mean(undeclared[0], options) or f"supported: {', '.join(sorted(options))}"
+    yield f"unsupported parameters: {names}; {hint}"
     for key in [key for key in values if key not in options]:
         del values[key]
 
@@ -113,7 +113,7 @@ def _check_values(
     """Yield the errors of a dictionary's own values, and convert them to their types."""
     for names in _groups(parent.get("mutually_exclusive")):
         if sum(values.get(name) is not None for name in names) > 1:
-            yield f"at most one of these: {', '.join(names)}"
+            yield f"parameters are mutually exclusive: {', '.join(names)}"
     missing = sorted(
         name for name, option in options.items() if option.get("required") and name not in values
     )
@@ -125,7 +125,7 @@ def _check_values(
         elif name in values and option.get("required"):
             kind = str(option.get("type") or "str")
             if kind not in _TEXT:
-                yield f"'{name}' is to be {kind}, not null"
+                yield f"'{name}' must be of type {kind}, not null"
     for name, option in options.items():
         if name in values and option.get("choices"):
             yield from _check_choices(name, option["choices"], values[name])
@@ -137,7 +137,7 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
     try:
         values[name] = _convert(kind, values[name])
     except ArgumentError as error:
-        yield f"'{name}' is to be {kind}{_reason(option, error)}"
+        yield f"'{name}' must be of type {kind}{_reason(option, error)}"
         return
     element = option.get("elements")
     if kind != "list" or not element:
@@ -145,7 +145,7 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
     try:
         values[name] = [_convert(str(element), value) for value in values[name]]
     except ArgumentError as error:
-        yield f"each item of '{name}' is to be {element}{_reason(option, error)}"
+        yield f"each item of '{name}' must be of type {element}{_reason(option, error)}"
 
 
 def _reason(option: Mapping[str, Any], error: ArgumentError) -> str:
@@ -174,32 +174,32 @@ def _check_choices(name: str, choices: list[Any], value: Any) -> Iterator[str]:
     if isinstance(value, list):
         wrong = ", ".join(str(entry) for entry in value if entry not in choices)
         if wrong:
-            yield f"'{name}' takes only {listed}; not {wrong}"
+            yield f"'{name}' must contain only {listed}; got {wrong}"
     elif value not in choices:
-        yield f"'{name}' is one of {listed}; not {value}"
+        yield f"'{name}' must be one of {listed}; got {value}"
 
 
 def _check_relations(parent: Mapping[str, Any], values: Mapping[str, Any]) -> Iterator[str]:
     for names in _groups(parent.get("required_together")):
         existing = [name for name in names if name in values]
         if existing and len(existing) < len(names):
-            yield f"all of these or none: {', '.join(names)}"
+            yield f"parameters are required together: {', '.join(names)}"
     for names in _groups(parent.get("required_one_of")):
         if not any(name in values for name in names):
-            yield f"at least one of these: {', '.join(names)}"
+            yield f"one of these parameters is required: {', '.join(names)}"
     for name, value, required, *more in parent.get("required_if") or ():
         missing = [other for other in required if values.get(other) is None]
         one_is_enough = bool(more and more[0])
         if one_is_enough and len(missing) < len(required):
             continue
         if name in values and values[name] == value and missing:
-            needs = "at least one of these" if one_is_enough else "these too"
-            yield f"with '{name}' as {value}, {needs}: {', '.join(missing)}"
+            needs = "one of these" if one_is_enough else "these"
+            yield f"'{name}' is {value}, which requires {needs}: {', '.join(missing)}"
     for name, required in (parent.get("required_by") or {}).items():
         names = [required] if isinstance(required, str) else required
         missing = [other for other in names if values.get(other) is None]
         if values.get(name) is not None and missing:
-            yield f"with '{name}', these too: {', '.join(missing)}"
+            yield f"'{name}' requires these: {', '.join(missing)}"
 
 
 def _groups(names: Any) -> list[list[str]]:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from provision.agent.spec import ArgumentError, Spec
-from provision.errors import Location, TaskFailed
+from provision.errors import Location, TaskFailed, TemplateError
 from provision.located import location_of
 from provision.playbook.arguments import ARGS_TEMPLATE, RAW_PARAMS, is_whole_template
 from provision.playbook.foreign import ForeignSpec
@@ -40,7 +40,7 @@ def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> 
         if isinstance(source, str) and not is_whole_template(source):
             at = location_of(source) or task.at
             raise TaskFailed(f"{task.action} does not support raw params: '{source}'", at=at)
-        rendered = templar.render(source, scope, at=task.at) if is_template(source) else source
+        rendered = _render(source, scope, templar, task.at) if is_template(source) else source
         if rendered is None or rendered is OMIT:
             continue
         if not isinstance(rendered, dict):
@@ -54,6 +54,22 @@ def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> 
             for name in source.keys() - rendered.keys():
                 arguments.pop(name, None)
     return _validate(task, spec, arguments, play)
+
+
+def _render(source: Any, scope: Scope, templar: Templar, at: Location) -> Any:
+    """Render arguments. Raises TemplateError, which names the argument that failed."""
+    if not isinstance(source, dict):
+        return templar.render(source, scope, at=at)
+    rendered = {}
+    for name, template in source.items():
+        try:
+            value = templar.render(template, scope, at=at)
+        except TemplateError as error:
+            message = f"Error while resolving value for '{name}': {error.message}"
+            raise TemplateError(message, at=error.at, hint=error.hint) from None
+        if value is not OMIT:
+            rendered[name] = value
+    return rendered
 
 
 def _sources(args: Any, spec: Spec) -> list[Any]:

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision import located
 from provision.cli.ansible_cfg import FLAGS, OPTIONS, read_settings
 from provision.cli.app import run
 from provision.cli.known_settings import SETTINGS, is_known
@@ -180,21 +179,25 @@ def test_the_log_can_be_more_verbose_than_the_terminal(
     assert '"x": "shown"' in (home / "run.log").read_text()
 
 
-@pytest.mark.parametrize(("setting", "warnings"), [("warn", 1), ("ignore", 0)])
-def test_duplicate_keys_can_be_accepted(
+@pytest.mark.parametrize(
+    ("setting", "options", "exit_code"),
+    [("", (), 0), ("ignore", (), 0), ("error", (), 4), ("", ("--strict",), 4)],
+)
+def test_a_duplicate_key_is_a_warning_by_default(
     home: Path,
-    monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
     setting: str,
-    warnings: int,
+    options: tuple[str, ...],
+    exit_code: int,
 ) -> None:
-    monkeypatch.setattr(located, "report_duplicate_key", located.report_duplicate_key)
-    (home / "ansible.cfg").write_text(f"[defaults]\nduplicate_dict_key = {setting}\n")
+    if setting:
+        (home / "ansible.cfg").write_text(f"[defaults]\nduplicate_dict_key = {setting}\n")
     (home / "site.yml").write_text(
         "- hosts: all\n  gather_facts: false\n  vars:\n    x: first\n    x: last\n"
         "  tasks: [{debug: {var: x}}]\n"
     )
-    assert run(["play", "site.yml", "-i", "localhost,"]) == 0
+    assert run(["play", "site.yml", "-i", "localhost,", *options]) == exit_code
     output = capsys.readouterr()
-    assert '"x": "last"' in output.out
-    assert output.err.count("site.yml:5:5: the key 'x' occurs twice") == warnings
+    assert ('"x": "last"' in output.out) == (exit_code == 0)
+    messages = output.err.count("site.yml:5:5: Found duplicate mapping key 'x'")
+    assert messages == (0 if setting == "ignore" else 1)

@@ -20,29 +20,29 @@ def test_all_errors_are_reported() -> None:
     given = {"a": "one", "c": [1, "two"], "d": "z", "e": {"g": 2, "h": 3}}
     assert find_errors(options, given) == [
         "missing required arguments: b",
-        "'a' is to be int: 'one' is not a number",
-        "each item of 'c' is to be int: 'two' is not a number",
-        "'d' is one of x, y; not z",
+        "'a' must be of type int: 'one' is not a number",
+        "each item of 'c' must be of type int: 'two' is not a number",
+        "'d' must be one of x, y; got z",
         "missing required arguments: f (in e)",
-        "'g' is one of 1; not 2 (in e)",
-        "not declared: e.h; there are: f, g",
+        "'g' must be one of 1; got 2 (in e)",
+        "unsupported parameters: e.h; supported: f, g",
     ]
 
 
 @pytest.mark.parametrize(
     ("rule", "given", "says"),
     [
-        ({"mutually_exclusive": [["p", "q"]]}, {"p": 1, "q": 2}, "at most one of these: p, q"),
-        ({"mutually_exclusive": ["p", "q"]}, {"p": 1, "q": 2}, "at most one of these: p, q"),
-        ({"required_together": [["p", "q"]]}, {"p": 1}, "all of these or none: p, q"),
-        ({"required_one_of": [["p", "q"]]}, {}, "at least one of these: p, q"),
-        ({"required_if": [["p", 1, ["q", "r"]]]}, {"p": 1, "r": 2}, "with 'p' as 1, these too: q"),
+        ({"mutually_exclusive": [["p", "q"]]}, {"p": 1, "q": 2}, "mutually exclusive: p, q"),
+        ({"mutually_exclusive": ["p", "q"]}, {"p": 1, "q": 2}, "mutually exclusive: p, q"),
+        ({"required_together": [["p", "q"]]}, {"p": 1}, "required together: p, q"),
+        ({"required_one_of": [["p", "q"]]}, {}, "is required: p, q"),
+        ({"required_if": [["p", 1, ["q", "r"]]]}, {"p": 1, "r": 2}, "which requires these: q"),
         (
             {"required_if": [["p", 1, ["q", "r"], True]]},
             {"p": 1},
-            "with 'p' as 1, at least one of these: q, r",
+            "'p' is 1, which requires one of these: q, r",
         ),
-        ({"required_by": {"p": "q"}}, {"p": 1}, "with 'p', these too: q"),
+        ({"required_by": {"p": "q"}}, {"p": 1}, "'p' requires these: q"),
     ],
 )
 def test_rules_for_combinations_are_checked(
@@ -54,7 +54,7 @@ def test_rules_for_combinations_are_checked(
     assert says in problem
     assert problem.endswith("(in it)")
     assert (
-        find_errors(options, {"it": {"p": 3, "q": 4, "r": 5}} if "at most" not in says else {})
+        find_errors(options, {"it": {"p": 3, "q": 4, "r": 5}} if "exclusive" not in says else {})
         == []
     )
 
@@ -69,12 +69,12 @@ def test_valid_arguments_are_accepted() -> None:
     assert find_errors(options, {"a": 0, "b": None}) == []
     assert find_errors(options, {"a": "1", "bee": "yes", "c": [{"d": "/"}], "e": "x,y"}) == []
     assert find_errors(options, {"a": True, "c": "nothing"}) == [
-        "each item of 'c' is to be dict: 'nothing' is not a dictionary",
-        "'c' holds what is no dictionary",
+        "each item of 'c' must be of type dict: 'nothing' is not a dictionary",
+        "'c' must contain only dictionaries",
     ]
 
 
 def test_errors_do_not_show_secrets() -> None:
     options: dict[str, dict[str, Any]] = {"a": {"type": "int", "no_log": True, "aliases": ["b"]}}
-    assert find_errors(options, {"a": "hush"}) == ["'a' is to be int"]
+    assert find_errors(options, {"a": "hush"}) == ["'a' must be of type int"]
     assert secrets(options, {"b": "hush"}) == ["hush"]

@@ -1,10 +1,10 @@
-# differs: a mapping with a duplicate key is an error; Ansible warns and uses the last value
-# exit: 4
-# says: twice
+# If a mapping contains a key twice, the last value is used.
 - hosts: web1
   gather_facts: false
   vars:
-    a: 1
-    a: 2
+    a: first
+    a: last
   tasks:
-    - debug: {var: a}
+    - copy: {content: "{{ a }}", dest: "{{ work }}/a"}
+      when: false
+      when: true
