@@ -32,7 +32,7 @@ _INSTALLING = ("install", "build-dep", "upgrade", "dist-upgrade")
 _POLICY = "/usr/sbin/policy-rc.d"
 # Not compiled in advance: a task whose packages are installed needs none of them.
 _LOCKED = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
-_TELLING = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch|gpg"
+_ERROR_LINE = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch"
 _PLANNED = r"(?m)^(Inst|Remv|Purg) (\S+)(?: \[([^\]]*)\])?(?: \((\S+))?"
 
 
@@ -103,22 +103,20 @@ def _finish_interrupted(task: ModuleTask, options: Tuple[str, ...]) -> None:
 def failure_reason(completed: Completed) -> str:
     """Return the lines of apt's and dpkg's output that explain the failure."""
     lines = (completed.stdout + "\n" + completed.stderr).splitlines()
-    telling: List[str] = []
+    errors: List[str] = []
     unmet = False
     for line in lines:
         text = line.strip()
         if "unmet dependencies" in text:
             unmet = True
         elif unmet and line.startswith(" "):
-            telling.append(text)
+            errors.append(text)
         else:
             unmet = False
-            if re.match(
-                r"(E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess )", text
-            ) or text.startswith("W: Failed to fetch"):
-                telling.append(text)
-    telling = list(dict.fromkeys(telling)) or [line for line in lines if line.strip()][-3:]
-    out = "; ".join(telling[:12]) or f"exit status {completed.rc}, without output"
+            if re.match(_ERROR_LINE, text):
+                errors.append(text)
+    errors = list(dict.fromkeys(errors)) or [line for line in lines if line.strip()][-3:]
+    out = "; ".join(errors[:12]) or f"exit status {completed.rc}, without output"
     hint = _hint(out)
     return f"{out} ({hint})" if hint else out
 

@@ -346,8 +346,7 @@ def make_directories(task: ModuleTask, path: str) -> None:
         current = os.path.dirname(current) or "."
     for folder in reversed(missing):
         try:
-            with safe_path.pinned_name(folder) as name:
-                os.mkdir(name)
+            safe_path.make_directories(folder)
         except OSError as error:
             raise task.fail(f"cannot create the directory {folder}: {error.strerror}") from None
         apply(folder, args, False)

@@ -112,7 +112,12 @@ def make_directories(path: str, mode: int = 0o777) -> None:
     if parent:
         make_directories(parent)
     with pinned_name(path) as name:
-        os.mkdir(name, mode)
+        try:
+            os.mkdir(name, mode)
+        except FileExistsError:
+            # The task of another host may have created it, for example with delegate_to.
+            if not stat.S_ISDIR(os.lstat(name).st_mode):
+                raise
 
 
 def remove(path: str) -> None:

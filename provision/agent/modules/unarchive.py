@@ -296,9 +296,9 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
     if member.kind == "directory":
         if not os.path.isdir(path):
             with safe_path.pinned_name(path) as name:
-                if os.path.lexists(name):
+                if os.path.lexists(name) and not os.path.isdir(name):
                     os.unlink(name)
-                os.mkdir(name)
+            safe_path.make_directories(path)
             with safe_path.pinned(path) as pinned:
                 _finish(member, pinned, options)
         else:
@@ -338,8 +338,7 @@ def _parents(folder: str, dest: str, options: Options) -> None:
     if os.path.isdir(folder):
         return
     _parents(os.path.dirname(folder), dest, options)
-    with safe_path.pinned_name(folder) as name:
-        os.mkdir(name)
+    safe_path.make_directories(folder)
     permissions.apply(folder, dict(options.args, mode=None), False)
 
 
