@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Measure each phase from an empty machine to a verified cluster, compared with ansible-playbook.
 
-    benchmarks/bootstrap.py [--no-ansible] [--nodes N] [--release CODENAME]
+    benchmarks/bootstrap.py [--no-ansible] [--nodes N] [--rounds N] [--release CODENAME]
 
-All runs start from the plain node image, which is created first and not measured. provision runs
-twice. The first time, it installs Docker and Consul and keeps the result as an image. The second
-time, it starts from that image. ansible-playbook installs both on each node. All use the same
+All runs start from the plain node image, which is created first and not measured. The first time,
+provision installs Docker and Consul and keeps the result as an image. Afterwards, it starts from
+that image. ansible-playbook installs both on each node. All use the same
 playbooks (install, consul, swarm) one after the other, each on machines of its own.
+
+Elections take a random time, so the round with the median duration counts.
 
 Do not compare absolute times of different runs. Quote the ratios.
 """
@@ -20,6 +22,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from common import peers
@@ -133,22 +136,26 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--no-ansible", action="store_true", help="only provision")
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--release", default="bookworm", help="Debian's codename")
     options = parser.parse_args()
-    remove(Engine(), [bake(options.release, {}, say=ignore_progress).image])
 
     figures: dict[str, Figures] = {}
     phases: dict[str, dict[str, float]] = {}
     with tempfile.TemporaryDirectory() as folder:
         began = time.perf_counter()
         for name in LIMITS:
-            cpu_before = cpu_seconds()
-            seconds = measure_provision(Path(folder), options.nodes, options.release)
-            phases[name], figures[name] = (
-                seconds,
-                total_figures(seconds, cpu_seconds() - cpu_before),
-            )
-            show(name, seconds)
+            rounds = []
+            for _ in range(options.rounds):
+                if name == FIRST:
+                    remove(Engine(), [bake(options.release, {}, say=ignore_progress).image])
+                cpu_before = cpu_seconds()
+                seconds = measure_provision(Path(folder), options.nodes, options.release)
+                rounds.append((total_figures(seconds, cpu_seconds() - cpu_before), seconds))
+            rounds.sort(key=lambda measured: measured[0].wall)
+            median, phases[name] = rounds[len(rounds) // 2]
+            figures[name] = replace(median, rounds=len(rounds))
+            show(f"{name} ({rounds[0][0].wall:.1f} to {rounds[-1][0].wall:.1f} s)", phases[name])
         if not options.no_ansible:
             cpu_before = cpu_seconds()
             ansible_seconds = measure_ansible(Path(folder), options.nodes, options.release)

@@ -36,6 +36,8 @@ PARTS: dict[str, Callable[[ClusterView], Sequence[Check]]] = {
 """Maps the parts of a cluster, in order, to the checks that have to pass. Each part has a playbook
 of the same name."""
 
+CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
+
 ELECTION = "consul : Wait until there is a leader"
 """The first task of Consul's playbook that waits for an election."""
 
@@ -49,6 +51,7 @@ class Work:
         runs: the playbooks that ran, successfully or not.
         consul_started: set when the swarm no longer delays the start of Consul. A node runs one
             task at a time.
+        is_new: whether no server had a configuration of Consul before this command.
     """
 
     cluster: Cluster
@@ -58,6 +61,7 @@ class Work:
     check: bool
     runs: list[RunFinished] = field(default_factory=list)
     consul_started: threading.Event = field(default_factory=threading.Event)
+    is_new: bool = False
 
 
 def phases(parts: Sequence[str], *, parallel: bool) -> list[Phase[Work] | list[Phase[Work]]]:
@@ -129,6 +133,7 @@ def connect(work: Work, output: PhaseOutput) -> None:
             "; ".join(map(str, findings)),
             hint="run `provision up` to start the machines and install missing software",
         )
+    work.is_new = all(view.run(node, "test", "-e", CONSUL_CONFIG).rc for node in view.servers)
 
 
 def form_consul(work: Work, output: PhaseOutput) -> None:
@@ -205,6 +210,9 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
     """Run the checks of a part in parallel until they pass."""
     view = work.cluster.view(work.sessions)
     checks = PARTS[part](view)
+    if work.is_new:
+        # The first servers are voters from the start, so autopilot's report would only take time.
+        checks = [check for check in checks if check is not consul.autopilot]
     with ThreadPoolExecutor(len(checks), thread_name_prefix="check") as pool:
         results = [pool.submit(check.settle, view, SETTLE) for check in checks]
         try:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -28,14 +27,11 @@ def quorum(view: ClusterView) -> Quorum | None:
     """
     reason = ""
     for server in view.servers:
-        response = consul_api.request(view, server, "/v1/operator/autopilot/health")
-        if not response.status:
-            reason = reason if response.error == REFUSED else reason or response.error
-            continue
         try:
-            servers = json.loads(response.body)["Servers"]
-        except (ValueError, KeyError, TypeError):
-            reason = f"{server.name}: {response.body.strip()[:200]}"
+            servers = consul_api.server_health(view, server)["Servers"]
+        except NoAnswer as error:
+            if error.finding.reason != REFUSED:
+                reason = f"{server.name}: {error.finding.reason}"
             continue
         voters = {
             server_health["Name"]: bool(server_health.get("Healthy"))

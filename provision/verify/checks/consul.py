@@ -11,7 +11,6 @@ import json
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from provision.verify.checks import consul_api as api
 from provision.verify.checks import consul_security
@@ -62,16 +61,12 @@ _ROTATE = "run `provision consul rotate gossip`"
 
 @check("consul.autopilot", "autopilot reports all servers as healthy voters, and a quorum to spare")
 def autopilot(view: ClusterView) -> Iterator[Finding]:
-    """Read ``/v1/operator/autopilot/health``. Its status is 429 while a server is unhealthy."""
     yield from _through_any(view, lambda server: _autopilot(view, server))
 
 
 def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
-    action = "read the health of Consul's servers"
-    path = "/v1/operator/autopilot/health"
-    body = api.text(view, node, path, action=action, any_status=True)
-    health = _decode(node, body, action)
-    names = {server["Name"]: server for server in health.get("Servers") or []}
+    health = api.server_health(view, node)
+    names = {server["Name"]: server for server in health["Servers"]}
     unhealthy = False
     for server in view.servers:
         state = names.get(server.name)
@@ -242,16 +237,6 @@ def _through_any(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) ->
         except NoAnswer as error:
             failures[error.finding] = None
     yield from failures
-
-
-def _decode(node: Node, body: str, action: str) -> dict[str, Any]:
-    try:
-        decoded = json.loads(body)
-    except ValueError:
-        decoded = None
-    if not isinstance(decoded, dict):
-        raise NoAnswer.for_action(action, node, body.strip()[:200])
-    return decoded
 
 
 @check("consul.snapshot", "Consul can save a complete snapshot of its state")

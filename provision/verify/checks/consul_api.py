@@ -5,11 +5,16 @@ API: https://developer.hashicorp.com/consul/api-docs
 
 from __future__ import annotations
 
+import time
+from json import loads
 from typing import Any
 
-from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse, Node
+from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse, NoAnswer, Node
 
 API = "http://127.0.0.1:8500"
+
+FIRST_REPORT = 10.0
+"""Seconds to wait for autopilot's first report, which comes 2 seconds after an election."""
 
 
 def request(
@@ -58,6 +63,27 @@ def json(
 ) -> Any:
     """Like ``request``, but return the decoded body. Raises NoAnswer for an error."""
     return view.json(node, _request(view, path, method, body, token), action=action)
+
+
+def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
+    """Return autopilot's report of the servers, and wait for it if the leader is new.
+
+    Raises:
+        NoAnswer: there is no report.
+    """
+    path, action = "/v1/operator/autopilot/health", "read the health of Consul's servers"
+    deadline = time.monotonic() + FIRST_REPORT
+    while True:
+        # The status is 429 while a server is unhealthy.
+        body = text(view, node, path, action=action, any_status=True)
+        try:
+            health: dict[str, Any] = loads(body)
+            if health["Servers"]:
+                return health
+        except (ValueError, KeyError, TypeError):
+            raise NoAnswer.for_action(action, node, body.strip()[:200]) from None
+        if time.monotonic() > deadline or view.given_up.wait(0.2):
+            raise NoAnswer.for_action(action, node, "autopilot has not checked them yet")
 
 
 def _request(

@@ -23,7 +23,8 @@ from provision.cluster.shape import Shape
 from provision.cluster.tls import TlsFiles
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
-from provision.verify.checks.base import ClusterView, Node
+from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse, Node
+from provision.verify.checks.consul import autopilot
 from tests.unit.cluster.static_cluster import static_cluster
 from tests.unit.fake_nodes import FakeNodes
 
@@ -217,6 +218,20 @@ def test_consuls_quorum_comes_from_autopilot() -> None:
     group = quorum(ClusterView(SERVERS, FakeNodes({AUTOPILOT: {"Servers": servers}})))
     assert group is not None
     assert group.members == {"n1": True, "n2": False}
+
+
+def test_the_first_report_of_a_new_leader_is_awaited() -> None:
+    class NewLeader(FakeNodes):
+        def request(self, node: str, request: HttpRequest) -> HttpResponse:
+            report = super().request(node, request)
+            return report if len(self.requests) > 2 else HttpResponse(429, '{"Servers": null}')
+
+    servers = [{"Name": node.name, "Voter": True, "Healthy": True} for node in SERVERS]
+    responses = {AUTOPILOT: {"Servers": servers, "FailureTolerance": 1}}
+    assert autopilot.findings(ClusterView(SERVERS, NewLeader(responses))) == []
+    group = quorum(ClusterView(SERVERS, NewLeader(responses)))
+    assert group is not None
+    assert len(group.members) == len(SERVERS)
 
 
 def test_a_cluster_without_consul_has_no_raft_group_of_servers() -> None:
