@@ -36,6 +36,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
         "mmdebstrap",
         "--variant=minbase",
         "--format=tar",
+        "--dpkgopt=force-unsafe-io",  # the files are temporary, so they need no fsync
         f"--include={','.join(packages(recipe))}",
         f"--customize-hook=copy-in {shlex.quote(str(init))} /usr/local/sbin",
         # The text instead of the file: without root, the hook's user may not be able to read it.
