@@ -11,8 +11,8 @@ LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quie
 # Unit tests that start few or no processes.
 FAST_TESTS := $(addprefix tests/unit/,cli compose inventory playbook report templating verify)
 CLUSTER := swarm
-WORKERS := 2
-# Tests on nodes also wait, so more workers than CPUs can run.
+# Tests also wait, so more workers than CPUs can run.
+WORKERS := 3
 NODE_WORKERS := 4
 VMS := 3
 VM_TESTS := tests/vm
@@ -24,7 +24,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo down test test-fast lint unit compat ansible-targets integration test-ordinary test-vm soak docs bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-startup \
-	bench-tables clean lock prerequisites test-prerequisites
+	bench-tables clean lock node-image prerequisites test-prerequisites
 
 help: ## List all targets
 	@awk -F':.*## ' '/^[a-z -]+:.*## / {printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,7 +44,9 @@ demo: prerequisites ## Create and verify a cluster, and keep it running
 down: ## Remove the cluster of `make demo`
 	$(PROVISION) --cluster $(CLUSTER) down --yes
 
-test: test-prerequisites lint unit integration ## Run everything that CI runs
+test: test-prerequisites ## Run everything that CI runs
+	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
+	$(MAKE) unit integration
 
 lint: $(VENV)/.installed ## Check formatting, types, import layers, security and documentation
 	$(VENV)/bin/ruff format --check .
@@ -71,8 +73,10 @@ compat: test-prerequisites ## Compare provision and the recorded results with an
 ansible-targets: test-prerequisites ## Run ansible-core's integration targets with `provision play`; TARGETS=NAME selects one
 	$(PYTHON) -m tests.compat.integration_targets $(TARGETS)
 
-integration: test-prerequisites ## Run the tests on real nodes
-	$(PROVISION) image bake  # otherwise the first tests would wait for the image
+node-image: test-prerequisites
+	$(PROVISION) image bake
+
+integration: node-image ## Run the tests on real nodes
 	$(WITH_ENGINE) $(PYTHON) -m pytest tests/integration -n $(NODE_WORKERS) --dist loadfile --no-loadscope-reorder -q --durations=20
 
 test-ordinary: ## Run `make demo` as an ordinary user in a plain Debian VM; an hour without KVM

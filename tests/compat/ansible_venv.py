@@ -47,6 +47,8 @@ def _install() -> Path:
             venv.create(HERE, with_pip=True)
             python = str(HERE / "bin" / "python")
             pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
-            subprocess.run([*pip, "install", *REQUIREMENTS], check=True, stdout=sys.stderr)
+            # Compiling all collections takes a minute, and tests use few of them.
+            install = [*pip, "install", "--no-compile", *REQUIREMENTS]
+            subprocess.run(install, check=True, stdout=sys.stderr)
             marker.write_text(requirements)
     return HERE

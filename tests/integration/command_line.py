@@ -9,6 +9,9 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+SSH = ("ssh", "-o", "KexAlgorithms=curve25519-sha256")
+"""The OpenSSH client. Its default key exchange takes six times as much CPU time."""
+
 
 def provision(
     *arguments: str,

@@ -213,6 +213,8 @@ def test_nodes_and_containers_resolve_consul_names(lab: CommandLine) -> None:
         addresses |= set(
             re.findall(r"^Address: ([\d.]+)$", lab.on(4, resolve, check=False), re.MULTILINE)
         )
+        if len(addresses) >= 4:
+            break
     assert len(addresses) == 4
     lab.on(3, "systemctl stop docker.socket docker")
     try:

@@ -89,6 +89,7 @@ def _build_debian(folder: Path) -> Path:
         "mmdebstrap",
         "--quiet",
         "--variant=minbase",
+        "--dpkgopt=force-unsafe-io",
         f'--customize-hook=sh {hook} "$1"',
         f"--customize-hook=copy-in {certificate} /usr/local/share/ca-certificates",
         *([f"--keyring={mirror.keyring}"] if mirror.keyring else []),

@@ -222,7 +222,7 @@ def _watch_service(service: str, names: Collection[str]) -> Iterator[list[bool]]
     list_containers = ["docker", "ps", "--quiet", "--filter", f"name={service}."]
 
     def sample() -> None:
-        while not stopped.is_set():
+        while not stopped.wait(0.5):
             samples.append(
                 any(
                     subprocess.run(
