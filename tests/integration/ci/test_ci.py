@@ -22,7 +22,7 @@ import docker
 import pytest
 import yaml
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
 PLAYBOOK = """

@@ -38,7 +38,7 @@ from tests.integration.cluster.secret_search import (
 )
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 def test_every_check_passes_and_is_in_the_reports(cluster: CommandLine) -> None:

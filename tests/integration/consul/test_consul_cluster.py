@@ -23,7 +23,7 @@ from provision.verify.consul_tokens import ConsulTokens
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 def kv(lab: CommandLine, *arguments: str, expect: int = 0) -> str:

@@ -24,7 +24,7 @@ from docker.types import IPAMConfig, IPAMPool
 from tests.integration.command_line import changes
 from tests.integration.machine_commands.conftest import Cli
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 def test_clusters_have_separate_networks_and_authorities(cli: Cli) -> None:

@@ -22,7 +22,7 @@ from provision.resources import resource
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 HERE = Path(__file__).parent
 

@@ -18,7 +18,7 @@ import pytest
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(2400)]
 
 # The service exits on SIGTERM, so that a stopping Engine does not wait for it.
 _SERVICE = """

@@ -19,7 +19,7 @@ from provision.verify.consul_tokens import ConsulTokens
 from tests.integration.command_line import changes
 from tests.integration.sharing.conftest import SharedCluster, Workspace
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(1800)]
 
 
 def dockerd_process(workspace: Workspace, node: str) -> str:

@@ -20,7 +20,7 @@ import pytest
 
 from tests.integration.cluster.conftest import CommandLine
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 OPTIONS = "--endpoint-mode dnsrr --no-resolve-image --stop-grace-period=1s --network services"
 """Options with which a service runs without IPVS in the kernel, and without a registry."""

@@ -24,7 +24,7 @@ from tests.integration.command_line import changes
 
 from .hammer import Hammer, get
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 STACK = """
 version: "3.8"

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.docker_modules.fake_engine import FakeEngine
+from tests.unit.agent.docker.fake_engine import FakeEngine
 from tests.unit.runner.harness import Project, Recorded
 
 FILE = """

@@ -11,8 +11,8 @@ import yaml
 
 from provision.located import trust
 from provision.templating.templar import Templar
-from tests.unit.consul.test_role import ROOT, rendered
-from tests.unit.consul.test_role import variables as consul_variables
+from tests.unit.roles.test_consul import ROOT, rendered
+from tests.unit.roles.test_consul import variables as consul_variables
 
 ROLES = ROOT / "playbooks" / "roles"
 

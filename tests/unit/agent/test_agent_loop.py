@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.agent_core.conftest import RunningAgent
+from tests.unit.agent.conftest import RunningAgent
 
 
 def has_ended(pid: int) -> bool:

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from provision.agent import safe_path
-from tests.unit.modules.conftest import Call
-from tests.unit.modules.test_module_unarchive import GOOD, tar
+from tests.unit.agent.modules.conftest import Call
+from tests.unit.agent.modules.test_unarchive import GOOD, tar
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from provision.cluster.images.push import Pushed, copy_to_new_nodes, push
 from provision.cluster.images.source import ImageSource, archive_source, image_sources
 from provision.errors import Unreachable, UsageError
 from provision.verify.checks.base import Node
-from tests.unit.docker_modules.fake_engine import FakeEngine
+from tests.unit.agent.docker.fake_engine import FakeEngine
 
 LOADED = b'{"stream": "Loaded image: web:1\\n"}'
 

@@ -12,7 +12,7 @@ from provision.agent.docker.stack import StackChange
 from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
-from tests.unit.docker_modules.fake_engine import FakeEngine
+from tests.unit.agent.docker.fake_engine import FakeEngine
 
 SERVICE = {
     "Name": "st_web",

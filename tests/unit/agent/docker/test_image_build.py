@@ -11,7 +11,7 @@ import pytest
 from provision.agent.docker.build import build
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
-from tests.unit.docker_modules.fake_engine import FakeEngine
+from tests.unit.agent.docker.fake_engine import FakeEngine
 
 DEFAULTS = dict.fromkeys(("args", "cache_from", "labels", "network", "platform", "target"))
 

@@ -13,7 +13,7 @@ import pytest
 
 from provision.agent import protocol, temporary_files
 from provision.agent.incoming import MAX_WAITING_CHUNKS, STREAMED_SIZE, IncomingContent
-from tests.unit.agent_core.conftest import RunningAgent
+from tests.unit.agent.conftest import RunningAgent
 
 CONTENT = os.urandom(1 << 20) * (STREAMED_SIZE // (1 << 20) + 2) + b"the last, odd piece"
 

@@ -82,7 +82,7 @@ def number(version: str) -> Version:
 
 def read_known_keys() -> dict[str, tuple[Version, Version]]:
     """Return Consul's configuration keys, with the first and last release that supports each."""
-    path = Path(__file__).with_name("configuration-keys.txt")
+    path = Path(__file__).with_name("consul-keys.txt")
     lines = [line for line in path.read_text().splitlines() if not line.startswith("#")]
     releases = {}
     for line in lines:

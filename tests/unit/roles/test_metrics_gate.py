@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.consul.test_role import ROOT
+from tests.unit.roles.test_consul import ROOT
 
 GATE = ROOT / "playbooks" / "roles" / "monitoring" / "files" / "metrics-gate"
 TOKEN = "the-token"

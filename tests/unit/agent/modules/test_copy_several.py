@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.modules.conftest import Call
+from tests.unit.agent.modules.conftest import Call
 
 CONTENT = {"a": b"one", "b": b"", "c": b"three"}
 
