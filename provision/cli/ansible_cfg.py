@@ -167,13 +167,16 @@ def _configure_duplicate_keys(context: click.Context, reaction: str) -> None:
     context.call_on_close(lambda: setattr(located, "report_duplicate_key", previous))
 
 
-def read_settings(environment: Mapping[str, str]) -> AnsibleSettings:
+def read_settings(environment: Mapping[str, str], *, trust_folder: bool = True) -> AnsibleSettings:
     """Read the settings of the current folder and an environment. Warn about unused ones.
+
+    Parameters:
+        trust_folder: read the current folder's ansible.cfg, which can name programs to run.
 
     Raises:
         UsageError: the file is not valid, or a value has the wrong type.
     """
-    settings = AnsibleSettings(_find_file(environment))
+    settings = AnsibleSettings(_find_file(environment, trust_folder))
     file_values = _read_file(settings.file) if settings.file else {}
     for setting in SETTINGS:
         text = environment.get(setting.variable)
@@ -198,7 +201,7 @@ def read_settings(environment: Mapping[str, str]) -> AnsibleSettings:
     return settings
 
 
-def _find_file(environment: Mapping[str, str]) -> Path | None:
+def _find_file(environment: Mapping[str, str], trust_folder: bool) -> Path | None:
     if configured := environment.get("ANSIBLE_CONFIG"):
         path = Path(configured).expanduser()
         path = path / "ansible.cfg" if path.is_dir() else path
@@ -206,7 +209,7 @@ def _find_file(environment: Mapping[str, str]) -> Path | None:
             return path
         click.echo(f"[WARNING]: $ANSIBLE_CONFIG is ignored: {path} does not exist", err=True)
     local = Path("ansible.cfg")
-    if local.is_file():
+    if trust_folder and local.is_file():
         if not Path.cwd().stat().st_mode & stat.S_IWOTH:
             return local.absolute()
         click.echo(

@@ -216,7 +216,7 @@ def command(
         else:
             loaded = reader.playbooks()
             sessions = stack.enter_context(remote_sessions(dask_cluster))
-        _use_vars_plugins(inventory, configured)
+        reader.use_vars_plugins(inventory)
         from provision import report
         from provision.runner.events import Warned
         from provision.runner.run import run
@@ -241,16 +241,6 @@ def command(
     return finished.exit_code
 
 
-def _use_vars_plugins(inventory: Inventory, configured: AnsibleSettings) -> None:
-    from provision.templating.plugins import PLUGINS
-
-    own = {"host_group_vars", "ansible.builtin.host_group_vars"}
-    if PLUGINS.folders("vars") or set(configured.get("vars_enabled", ())) - own:
-        from provision.runner.variables.vars_plugins import VarsPlugins
-
-        inventory.use_plugins(VarsPlugins())
-
-
 def _ansible_arguments(
     playbooks: Sequence[Path],
     sources: Sequence[str],
@@ -263,7 +253,7 @@ def _ansible_arguments(
         **{name: values[name] for name in same},
         "args": tuple(map(str, playbooks)),
         "connection": values["connection"] or "ssh",
-        "extra_vars": extra_vars,
+        "extra_vars": tuple(text for text in extra_vars if "_pass" not in text),
         "inventory": sources,
         "private_key_file": values["private_key"],
         "remote_user": values["user"],

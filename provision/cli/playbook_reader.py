@@ -55,6 +55,8 @@ class PlaybookReader:
         self._configured = configured
         self._paths = paths = [self._find(path) for path in paths]
         self._parsed: dict[Path, Any] = {}
+        kinds = ("callback", "filter", "lookup", "test", "vars")
+        PLUGINS.configure({kind: configured.plugins(f"{kind}_plugins", kind) for kind in kinds})
         for path in paths:
             PLUGINS.add(path.parent)  # a fact cache may be there
         try:
@@ -81,7 +83,7 @@ class PlaybookReader:
         """Return the playbooks. Raises PlaybookError."""
         from provision.playbook import load_playbook
 
-        modules, roles = self._catalog(), self._configured.roles_path
+        modules, roles = configured_catalog(self._configured), self._configured.roles_path
         return [
             load_playbook(
                 path,
@@ -105,43 +107,27 @@ class PlaybookReader:
         # Playbooks include many files more than once, and nothing changes them during the check.
         read = functools.cache(self._yaml)
         roles = self._configured.roles_path
-        return SyntaxCheck(self._catalog(), roles, read, self._variables, self._strict).check(
-            self._paths
-        )
+        return SyntaxCheck(
+            configured_catalog(self._configured), roles, read, self._variables, self._strict
+        ).check(self._paths)
 
     def _find(self, path: Path) -> Path:
         """Return the file of a playbook, which may be the full name of a collection's playbook."""
         if path.exists() or path.name.count(".") < 2:
             return path
-        return self._catalog().foreign.collections.playbook(str(path)) or path
+        return configured_catalog(self._configured).foreign.collections.playbook(str(path)) or path
 
-    def _catalog(self) -> Catalog:
-        from provision.runner.catalog import catalog
+    def use_vars_plugins(self, inventory: Inventory) -> None:
+        """Add the variables of vars plugins to an inventory. Call it after ``playbooks``."""
+        if self._has_vars_plugins():
+            from provision.runner.variables.vars_plugins import VarsPlugins
 
-        modules = catalog()
-        modules.foreign.set_path(
-            self._configured.get("collections_path"),
-            self._configured.plugins("library", "modules"),
-            self._configured.plugins("action_plugins", "action"),
-        )
-        modules.rejected = self._rejected_modules()
-        kinds = ("callback", "filter", "lookup", "test", "vars")
-        PLUGINS.configure(
-            {kind: self._configured.plugins(f"{kind}_plugins", kind) for kind in kinds}
-        )
-        return modules
+            inventory.use_plugins(VarsPlugins(self._vault))
 
-    def _rejected_modules(self) -> frozenset[str]:
-        """Return the names of the modules that playbooks must not use."""
-        configured = self._configured.get("plugin_filters_cfg")
-        path = Path(configured or "/etc/ansible/plugin_filters.yml")
-        if not path.exists():
-            if configured:
-                click.echo(f"[WARNING]: no module is rejected: {path} does not exist", err=True)
-            return frozenset()
-        filters = read_yaml(path, None)
-        names = filters.get("module_rejectlist") if isinstance(filters, dict) else None
-        return frozenset(map(str, names or ()))
+    def _has_vars_plugins(self) -> bool:
+        own = {"host_group_vars", "ansible.builtin.host_group_vars"}
+        enabled = set(self._configured.get("vars_enabled", ())) - own
+        return bool(enabled) or any(any(path.glob("*.py")) for path in PLUGINS.folders("vars"))
 
     def playbooks_while_connecting(
         self, inventory: Inventory, options: RunOptions, pool: SessionPool
@@ -149,8 +135,37 @@ class PlaybookReader:
         """Return the playbooks, and connect to the hosts of the first play at the same time."""
         from provision.runner.connections.preconnect import preconnect
 
+        if self._has_vars_plugins():  # they may change how hosts are reached
+            return self.playbooks()
         with preconnect(self._paths[0], self._first, inventory, options, pool):
             return self.playbooks()
 
     def _yaml(self, path: Path) -> Any:
         return self._parsed.pop(path) if path in self._parsed else read_yaml(path, self._vault)
+
+
+def configured_catalog(configured: AnsibleSettings) -> Catalog:
+    """Return the modules that the settings add and allow."""
+    from provision.runner.catalog import catalog
+
+    modules = catalog()
+    modules.foreign.set_path(
+        configured.get("collections_path"),
+        configured.plugins("library", "modules"),
+        configured.plugins("action_plugins", "action"),
+    )
+    modules.rejected = _rejected_modules(configured)
+    return modules
+
+
+def _rejected_modules(configured: AnsibleSettings) -> frozenset[str]:
+    """Return the names of the modules that playbooks must not use."""
+    name = configured.get("plugin_filters_cfg")
+    path = Path(name or "/etc/ansible/plugin_filters.yml")
+    if not path.exists():
+        if name:
+            click.echo(f"[WARNING]: no module is rejected: {path} does not exist", err=True)
+        return frozenset()
+    filters = read_yaml(path, None)
+    names = filters.get("module_rejectlist") if isinstance(filters, dict) else None
+    return frozenset(map(str, names or ()))

@@ -101,19 +101,16 @@ def command(
 
 def _playbook(pattern: str, module: str, arguments: str, configured: AnsibleSettings) -> Playbook:
     """Return a playbook with one task. Paths in it are relative to the current folder."""
+    from provision.cli.playbook_reader import configured_catalog
     from provision.located import parse_yaml
     from provision.playbook import load_playbook
-    from provision.runner.catalog import catalog
 
     parameters: Any = arguments
     if arguments.startswith("{"):
         with suppress(ValueError):  # Templates and some commands begin with a brace, too.
             parameters = json.loads(arguments)
     play = {"hosts": pattern, "gather_facts": False, "tasks": [{module: parameters}]}
-    modules = catalog()
-    modules.foreign.set_path(
-        configured.get("collections_path"), configured.plugins("library", "modules")
-    )
+    modules = configured_catalog(configured)
     text = json.dumps([play], ensure_ascii=False)
     plays = parse_yaml(text, "the command line", trusted=True)
     try:

@@ -225,7 +225,7 @@ def backup(
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.backup import save
 
-    vault = vault_from(vault_files, vault_ids, ask_vault_pass)
+    vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     with operation(ctx, SwarmOperation) as work:
         summary = save(work, file, node=work.cluster.node(node) if node else None, vault=vault)
         work.settle()
@@ -267,7 +267,9 @@ def restore(
     from provision.cluster.swarm.restore import prepare
     from provision.cluster.swarm.restore import restore as restore_swarm
 
-    archive = read_backup(file, vault_from(vault_files, vault_ids, ask_vault_pass))
+    archive = read_backup(
+        file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
+    )
     with operation(ctx, SwarmOperation) as work:
         plan = prepare(work, archive, work.cluster.node(node) if node else None)
         for line in plan.lines():

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.cli.ansible_cfg import ansible_settings
+from provision.cli.ansible_cfg import ansible_settings, read_settings
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -53,15 +53,24 @@ def vault_options(function: F) -> F:
 
 
 def vault_from(
-    vault_files: tuple[str, ...], vault_ids: tuple[str, ...], ask_vault_pass: bool
+    vault_files: tuple[str, ...],
+    vault_ids: tuple[str, ...],
+    ask_vault_pass: bool,
+    *,
+    trust_folder: bool = True,
 ) -> Vault | None:
     """Return a vault with the passwords from the options or from ansible.cfg, or None.
+
+    Parameters:
+        trust_folder: see ``read_settings``.
 
     Raises:
         UsageError: a file cannot be read, a script fails, or a password is empty.
     """
     if not (vault_files or vault_ids or ask_vault_pass):
-        configured = ansible_settings()
+        configured = (
+            ansible_settings() if trust_folder else read_settings(os.environ, trust_folder=False)
+        )
         vault_ids = configured.get("vault_identity_list", ())
         ask_vault_pass = configured.get("ask_vault_pass", False)
         file = configured.get("vault_password_file")

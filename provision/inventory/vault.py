@@ -38,20 +38,20 @@ class Vault:
     """
 
     def __init__(self, passwords: Mapping[str, str | bytes]) -> None:
-        self._secrets = {
+        self.secrets = {
             name: secret.encode() if isinstance(secret, str) else bytes(secret)
             for name, secret in passwords.items()
         }
 
     def __repr__(self) -> str:
-        return f"Vault(ids={sorted(self._secrets)})"
+        return f"Vault(ids={sorted(self.secrets)})"
 
     @contextmanager
     def as_files(self) -> Iterator[dict[str, int]]:
         """Provide the passwords by vault ID as file descriptors that a program can inherit."""
         with ExitStack() as stack:
             files = {}
-            for name, secret in self._secrets.items():
+            for name, secret in self.secrets.items():
                 readable, writable = os.pipe()
                 stack.callback(os.close, readable)
                 os.write(writable, secret)
@@ -75,14 +75,14 @@ class Vault:
     def decrypt_bytes(self, text: str | bytes) -> bytes:
         """Return decrypted data, which can be binary. Raises DataError like ``decrypt``."""
         vault_id, salt, mac, sealed = _parse(text)
-        if not self._secrets:
+        if not self.secrets:
             raise DataError(
                 "this is vault-encrypted and no vault password was given",
                 hint="use --vault-password-file FILE or --ask-vault-pass",
             )
-        order = sorted(self._secrets, key=lambda name: name != vault_id)
+        order = sorted(self.secrets, key=lambda name: name != vault_id)
         for name in order:
-            plain = _open(self._secrets[name], salt, mac, sealed)
+            plain = _open(self.secrets[name], salt, mac, sealed)
             if plain is not None:
                 return plain
         tried = ", ".join(order)
@@ -104,15 +104,15 @@ class Vault:
         Raises:
             DataError: there is no password with this ID.
         """
-        name = vault_id or next(iter(self._secrets), DEFAULT_ID)
-        if name not in self._secrets:
+        name = vault_id or next(iter(self.secrets), DEFAULT_ID)
+        if name not in self.secrets:
             raise DataError(
                 f"there is no vault password with the ID '{name}'",
                 hint=f"use --vault-id {name}@FILE",
             )
         plain = text.encode() if isinstance(text, str) else text
         salt = salt or os.urandom(32)
-        cipher_key, mac_key, counter = _keys(self._secrets[name], salt)
+        cipher_key, mac_key, counter = _keys(self.secrets[name], salt)
         padding = 16 - len(plain) % 16
         sealed = _aes(cipher_key, counter, plain + bytes([padding]) * padding)
         mac = hmac.new(mac_key, sealed, hashlib.sha256).digest()

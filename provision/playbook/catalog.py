@@ -201,7 +201,10 @@ class Catalog:
     def _refused(self, name: str) -> Spec | None:
         """Return a Spec that explains why a module is rejected, or None."""
         collection, short = split_name(name)
-        if name in self.rejected or (collection in ("", *BUILTIN) and short in self.rejected):
+        spellings = {name}
+        if collection in ("", *BUILTIN):
+            spellings = {short, *(f"{prefix}.{short}" for prefix in BUILTIN)}
+        if spellings & self.rejected:
             hint = "change the file that plugin_filters_cfg in ansible.cfg names"
             return ForeignSpec(name, refusal=f"the module '{name}' is not allowed", hint=hint)
         return None

@@ -18,7 +18,7 @@ from typing import Any
 
 from provision.errors import Location
 from provision.installed_ansible import how_to_install
-from provision.report.results import failure_message
+from provision.report.results import failure_message, warning_texts
 from provision.report.text import plain_value
 from provision.runner import events
 from provision.runner.events import Event, PluginOutput, Status, Subscriber, Warned
@@ -204,8 +204,10 @@ class CallbackPlugins:
             case events.ItemFinished():
                 result = {**event.result, "_ansible_item_label": event.label}
                 word = _outcome(event.status).replace("unreachable", "failed")
-                task = self._delegated(event)
-                yield f"v2_runner_item_on_{word}", self._result(task, event.host, result)
+                finished = self._result(self._delegated(event), event.host, result)
+                if result.get("diff") and result.get("changed"):
+                    yield "v2_on_file_diff", finished
+                yield f"v2_runner_item_on_{word}", finished
             case events.Retrying():
                 task = self._tasks[event.task_id]
                 yield "v2_runner_retry", self._result(task, event.host, event.result)
@@ -215,6 +217,8 @@ class CallbackPlugins:
                 yield "v2_runner_on_async_poll", self._result(task, event.host, job)
             case events.HostFinished():
                 word, task = _outcome(event.status), self._delegated(event)
+                if event.status is Status.FAILED and task.ignore_errors is not None:
+                    task.ignore_errors = event.ignored  # the keyword may be a template
                 finished = self._result(task, event.host, event.result)
                 if event.result.get("ansible_job_id") and event.result.get("finished"):
                     yield f"v2_runner_on_async_{word}", finished
@@ -253,8 +257,7 @@ class CallbackPlugins:
             data["exception"] = summary("ErrorSummary", f"Task failed: {reason}")
         for key, kind in (("warnings", "WarningSummary"), ("deprecations", "DeprecationSummary")):
             if key in result:
-                texts = (w.get("msg") if isinstance(w, Mapping) else w for w in result[key])
-                data[key] = [summary(kind, text) for text in texts]
+                data[key] = [summary(kind, text) for text in warning_texts(result[key])]
         fields = {"name": task.name, "action": task.action, "args": task.args}
         result_class: Any = import_module("ansible.executor.task_result").TaskResult
         return result_class(self._host(host), task, data, fields)

@@ -15,7 +15,13 @@ from typing import Any, NamedTuple
 from provision.errors import Location
 from provision.located import location_of
 from provision.report.diffs import diff_lines
-from provision.report.results import failure_message, long_output, message, serialized
+from provision.report.results import (
+    failure_message,
+    long_output,
+    message,
+    serialized,
+    warning_texts,
+)
 from provision.report.text import indent, plain_value, seconds
 from provision.runner import events
 from provision.runner.events import Event, RunFinished, Status, Tally
@@ -273,10 +279,10 @@ class Narrator:
         )
 
     def _warnings(self, result: Mapping[str, Any]) -> Iterator[Line]:
-        for warning in _texts(result.get("warnings")):
+        for warning in warning_texts(result.get("warnings")):
             yield from _warning("WARNING", warning)
         if self._display.deprecations:
-            for deprecation in _texts(result.get("deprecations")):
+            for deprecation in warning_texts(result.get("deprecations")):
                 yield from _warning("DEPRECATION WARNING", deprecation)
 
     def _diff(self, result: Mapping[str, Any], task_id: int | None = None) -> Iterator[Line]:
@@ -317,14 +323,6 @@ def _host_name(event: events.ItemFinished | events.HostFinished) -> str:
 def _absolute(at: Location, *, column: bool = True) -> str:
     file = str(Path(at.file).absolute())
     return clean(str(Location(file, at.line, at.column if column else 0)))
-
-
-def _texts(value: Any) -> list[str]:
-    """Return a module's warnings, which are strings or mappings with a ``msg``."""
-    entries = value if isinstance(value, (list, tuple)) else [value] if value else []
-    return [
-        str(entry.get("msg", "")) if isinstance(entry, Mapping) else str(entry) for entry in entries
-    ]
 
 
 COUNTS = tuple(field.name for field in fields(Tally))

@@ -179,3 +179,11 @@ def _entry(key: str, value: Any, verbosity: int) -> list[str]:
         note = f"        ... {omitted} earlier lines omitted (use -v to see them)"
         lines = [note, *lines[-_MAX_LINES:]]
     return [f"    {key}:", *lines]
+
+
+def warning_texts(value: Any) -> list[str]:
+    """Return a module's warnings, which are strings or mappings with a ``msg``."""
+    entries = value if isinstance(value, (list, tuple)) else [value] if value else []
+    return [
+        str(entry.get("msg", "")) if isinstance(entry, Mapping) else str(entry) for entry in entries
+    ]

@@ -63,7 +63,7 @@ class FactFiles:
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             handle, name = tempfile.mkstemp(dir=self.folder, prefix=".facts")
             with os.fdopen(handle, "w", encoding="utf-8") as file:
-                json.dump(facts, file, default=str)
+                json.dump(_plain_facts(facts), file)
             Path(name).replace(self._path(host))
         except OSError as error:
             logging.getLogger(__name__).warning(
@@ -91,18 +91,35 @@ class PluginCache:
     def read(self, host: str) -> dict[str, Any]:
         from provision.templating.plugins import without_marks
 
-        with self._turn, suppress(KeyError):
+        with self._turn, suppress(Exception):  # foreign code may raise anything
             facts = without_marks(self._plugin.get(host))
             return facts if isinstance(facts, dict) else {}
         return {}
 
     def write(self, host: str, facts: Mapping[str, Any]) -> None:
-        with self._turn:
-            self._plugin.set(host, json.loads(json.dumps(facts, default=str)))
+        try:
+            with self._turn:
+                self._plugin.set(host, _plain_facts(facts))
+        except Exception as error:  # noqa: BLE001 - foreign code may raise anything
+            logging.getLogger(__name__).warning(
+                "[WARNING]: cannot save the facts of %s: %s", host, error
+            )
 
     def remove(self, host: str) -> None:
         with self._turn, suppress(KeyError):
             self._plugin.delete(host)
+
+
+def _plain_facts(facts: Mapping[str, Any]) -> Any:
+    """Return facts as JSON data, without the keys from which ansible-core restores its own types.
+
+    With these keys, a node could mark its text as a template for an Ansible that shares the cache.
+    """
+
+    def without_type_keys(mapping: dict[str, Any]) -> dict[str, Any]:
+        return {key: value for key, value in mapping.items() if not key.startswith("__ansible_")}
+
+    return json.loads(json.dumps(facts, default=str), object_hook=without_type_keys)
 
 
 def find_plugin_cache(name: str) -> PluginCache | None:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from provision.errors import ProvisionError, TemplateError, did_you_mean
 from provision.playbook.model import Loop, Role, Settings, Task
 from provision.runner.actions import meta
-from provision.runner.censor import HIDDEN
+from provision.runner.censor import HIDDEN, hide_values
 from provision.runner.events import HostFinished, Included, MetaFinished, Status, Tally, TaskStarted
 from provision.runner.keywords import render_bool
 from provision.runner.outcome import Outcome, failure, with_exception
@@ -202,9 +203,15 @@ class Strategy(ABC):
                 hosts=hosts,
                 location=task.at,
                 no_log=no_log,
-                task=_without_secrets(task) if no_log else task,
+                task=_without_secrets(task) if no_log else self._masked(task),
             )
         )
+
+    def _masked(self, task: Task) -> Task:
+        """Return a task without the values of its secret parameters."""
+        spec = self.run.catalog.own(task.action)
+        secrets = spec.secrets(task.args) if spec and isinstance(task.args, dict) else []
+        return replace(task, args=hide_values(task.args, secrets)) if secrets else task
 
     def publish_included(self, step: Step, outcomes: Mapping[str, Outcome]) -> None:
         """Publish the source of included tasks, once for all hosts that include the same."""

@@ -167,6 +167,29 @@ def test_playbooks_cannot_use_rejected_modules(
         assert not (home / "made").exists()
 
 
+@pytest.mark.parametrize("rejected", ["copy", "ansible.builtin.copy"])
+def test_ad_hoc_commands_cannot_use_rejected_modules(
+    home: Path, capsys: pytest.CaptureFixture[str], rejected: str
+) -> None:
+    (home / "ansible.cfg").write_text("[defaults]\nplugin_filters_cfg = filters.yml\n")
+    (home / "filters.yml").write_text(f"module_rejectlist: [{rejected}]\n")
+    (home / "hosts").write_text("one ansible_connection=local\n")
+    assert run(["run", "all", "-i", "hosts", "-m", "copy", "-a", "content=x dest=made"]) != 0
+    assert "copy' is not allowed" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("command", ["backup", "restore"])
+def test_cluster_commands_run_no_script_of_the_current_folder(home: Path, command: str) -> None:
+    (home / "ansible.cfg").write_text("[defaults]\nvault_password_file = ./script\n")
+    (home / "script").write_text("#!/bin/sh\ntouch executed\necho password\n")
+    (home / "script").chmod(0o755)
+    (home / "backup").touch()
+    run(["swarm", command, "backup"])
+    assert not (home / "executed").exists()
+    run(["swarm", command, "backup", "--vault-password-file", str(home / "script")])
+    assert (home / "executed").exists()
+
+
 def test_the_log_can_be_more_verbose_than_the_terminal(
     home: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

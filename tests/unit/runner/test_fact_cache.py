@@ -49,3 +49,11 @@ def test_a_cache_plugin_keeps_facts() -> None:
     cache.remove("a")
     cache.remove("a")
     assert cache.read("a") == {}
+
+
+def test_cached_facts_cannot_name_types_of_ansible_core(tmp_path: Path) -> None:
+    stored: dict[str, object] = {}
+    plugin = SimpleNamespace(get=stored.get, set=stored.__setitem__)
+    for cache in (FactFiles(tmp_path), PluginCache(plugin)):
+        cache.write("host", {"local": [{"__ansible_type": "_AnsibleTaggedStr", "value": "text"}]})
+        assert cache.read("host") == {"local": [{"value": "text"}]}

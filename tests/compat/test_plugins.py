@@ -1,0 +1,67 @@
+"""Run callback and vars plugins through ansible-core, for behavior that no recorded case shows."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+from provision.inventory.vault import Vault
+from tests.compat import ansible_venv
+from tests.compat.tool import PROVISION
+
+TASKS = """
+    - debug: {var: warnings}
+      vars: {warnings: 0}
+    - name: Log in
+      uri: {url: "http://127.0.0.1:1", url_username: name, url_password: hidden-1}
+      failed_when: false
+    - {command: "true", loop: [hidden-2], no_log: true}
+    - {copy: {content: "{{ item }}", dest: copied}, loop: [new line]}
+    - {fail: {}, ignore_errors: "{{ false }}"}
+"""
+
+VARS_PLUGIN = """
+from ansible.plugins.vars import BaseVarsPlugin
+
+class VarsModule(BaseVarsPlugin):
+    def get_vars(self, loader, path, entities):
+        print("asked for", entities[0].name)
+        return loader.load_from_file(f"{path}/encrypted.yml", trusted_as_template=True)
+"""
+
+
+def play(folder: Path, tasks: str, *options: str) -> subprocess.CompletedProcess[str]:
+    (folder / "site.yml").write_text(f"- hosts: all\n  gather_facts: false\n  tasks: {tasks}")
+    path = f"{os.environ['PATH']}:{ansible_venv.program('ansible-playbook').parent}"
+    return subprocess.run(
+        [PROVISION, "play", "site.yml", "-c", "local", *options],
+        cwd=folder,
+        env=dict(os.environ, PATH=path, JUNIT_OUTPUT_DIR=str(folder), LC_ALL="C.UTF-8"),
+        capture_output=True,
+        text=True,
+    )
+
+
+def test_callbacks_receive_failures_and_diffs_but_no_secrets(tmp_path: Path) -> None:
+    settings = "[defaults]\ncallbacks_enabled = junit\nstdout_callback = minimal\n"
+    (tmp_path / "ansible.cfg").write_text(settings)
+    result = play(tmp_path, TASKS, "-i", "one,", "--diff", "--json", "events")
+    assert result.returncode == 2, result.stdout + result.stderr
+    assert "+new line" in result.stdout
+    report = next(tmp_path.glob("*.xml")).read_text()
+    assert 'errors="1"' in report
+    assert "url_password=***" in report
+    assert "hidden-" not in report + result.stdout + (tmp_path / "events").read_text()
+
+
+def test_a_vars_plugin_reads_encrypted_templates_once_per_group(tmp_path: Path) -> None:
+    (tmp_path / "vars_plugins").mkdir()
+    (tmp_path / "vars_plugins" / "example.py").write_text(VARS_PLUGIN)
+    (tmp_path / "password").write_text("words")
+    encrypted = Vault({"default": "words"}).encrypt("total: '{{ 1 + 1 }}'")
+    (tmp_path / "encrypted.yml").write_text(encrypted)
+    options = ("-i", "one,two", "--forks", "1", "--vault-password-file", "password")
+    result = play(tmp_path, "[assert: {that: total == 2}]", *options)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert result.stdout.count("asked for all") == 1
