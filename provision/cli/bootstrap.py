@@ -60,7 +60,8 @@ def command(
             output=output,
             check=check,
             declared=switches,
-            variables={**project.variables, **parse_extra_vars(extra_vars)},
+            project=project,
+            variables=parse_extra_vars(extra_vars),
         )
     if not check:
         steps([("provision verify", "check that the cluster works")])

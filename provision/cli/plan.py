@@ -24,22 +24,25 @@ if TYPE_CHECKING:
 @common_options
 @click.pass_context
 def command(ctx: click.Context, /, as_json: bool, exit_on_change: bool, **options: Any) -> int:
-    """Show what `up` would change, without changing it.
+    """Show what `up` and `bootstrap` would change.
 
-    Use the same options as for `provision up`. The playbook that installs Docker and Consul runs in
-    check mode.
+    Describe the cluster in provision.yaml or with options, as for `provision up`. The playbooks run
+    in check mode, so nothing changes.
     """
     from provision.cluster.plan import plan
 
     name, project = settings(ctx).cluster, settings(ctx).project
-    result = plan(settings(ctx).workspace, name, shape_from(options, project), project.variables)
+    result = plan(settings(ctx).workspace, name, shape_from(options, project), project)
     if as_json:
         click.echo(json.dumps(_document(name, result), indent=2))
     else:
         show(name, result)
         if result.changes:
-            commands = [(up_command(options), "apply these changes")]
-            if result.before is None:
+            needs_up = any(change.verb != "update" for change in result.changes)
+            commands = [(up_command(options), "apply these changes")] if needs_up else []
+            if result.nodes("update"):
+                commands.append(("provision bootstrap", "update Consul and the swarm"))
+            elif result.before is None:
                 commands.append(("provision bootstrap", "form the Consul cluster and the swarm"))
             elif result.nodes("create") or (result.nodes("promote") and not result.reduces):
                 commands.append(("provision bootstrap", "join new nodes and managers"))
@@ -48,7 +51,7 @@ def command(ctx: click.Context, /, as_json: bool, exit_on_change: bool, **option
 
 
 def show(name: str, plan: Plan) -> None:
-    """Show the changes of a plan by phase of `up`."""
+    """Show the changes of a plan by phase."""
     from provision.cluster.up import phases
 
     before, after = plan.before, plan.after
@@ -57,11 +60,12 @@ def show(name: str, plan: Plan) -> None:
     if not plan.changes:
         click.echo("nothing would change")
         return
+    verbs_by_phase = {phase.title: phase.changes for phase in phases()} | {"Bootstrap": ("update",)}
     rows = [
-        (phase.title, change.verb, change.node, change.details)
-        for phase in phases()
+        (title, change.verb, change.node, change.details)
+        for title, verbs in verbs_by_phase.items()
         for change in plan.changes
-        if change.verb in phase.changes
+        if change.verb in verbs
     ]
     table(("PHASE", "CHANGE", "NODE", ""), rows)
     if cost := plan.cost():

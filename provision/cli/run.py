@@ -58,7 +58,7 @@ def command(
     \b
     Examples:
       provision run all -a uptime
-      provision run swarm_workers -m apt -a "name=htop state=present"
+      provision run swarm_managers -m apt -a "name=htop state=present"
       provision run web -i hosts.ini -b -m service -a "name=nginx state=restarted"
     """
     from provision.inventory import load_inventory

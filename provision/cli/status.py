@@ -29,9 +29,9 @@ _REFRESH = 2.0
 def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
     """Show the cluster's nodes and their health.
 
-    The exit code is 0 if every machine runs and every check passes, otherwise 2. The last line is
-    the command that repairs the cluster. -v lists all checks, including those that fail because a
-    node is stopped or new.
+    The exit code is 0 if every machine runs and every check passes, otherwise 2. If a command can
+    repair the cluster, it is on the last line. -v lists all checks, including those that fail
+    because a node is stopped or new.
     """
     from provision.cluster.status import status
 

@@ -76,11 +76,11 @@ def command(
             },
             output=output,
             install=not no_install,
-            variables={**project.variables, **parse_extra_vars(extra_vars)},
+            project=project,
+            variables=parse_extra_vars(extra_vars),
             approve=partial(approve, yes=yes),
             wait=timeout,
         )
-    project.store_variables(result.cluster.store)
     _show(result, installed=not no_install)
 
 

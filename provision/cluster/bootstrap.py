@@ -17,6 +17,7 @@ from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.operation import Operation
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plays import PlaybookFailed, run_playbooks
+from provision.cluster.project_file import ProjectFile
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -47,7 +48,6 @@ class Work:
     """The data that the phases of `bootstrap` share.
 
     Parameters:
-        variables: extra variables of the playbooks.
         runs: the playbooks that ran, successfully or not.
         consul_started: set when the swarm no longer delays the start of Consul. A node runs one
             task at a time.
@@ -57,7 +57,6 @@ class Work:
     cluster: Cluster
     sessions: SessionPool
     output: CommandOutput
-    variables: Mapping[str, Any]
     check: bool
     runs: list[RunFinished] = field(default_factory=list)
     consul_started: threading.Event = field(default_factory=threading.Event)
@@ -88,6 +87,7 @@ def bootstrap(
     output: CommandOutput | None = None,
     check: bool = False,
     declared: Mapping[str, bool | None] | None = None,
+    project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
 ) -> None:
     """Run the playbook of each part, then wait until its checks pass.
@@ -99,7 +99,7 @@ def bootstrap(
         check: do a dry run.
         declared: new values of the shape's insecure_consul, autolock and drain_managers; None
             keeps the present value.
-        variables: extra variables of the playbooks.
+        project, variables: as for ``up``.
 
     Raises:
         UsageError: a machine or its software is missing.
@@ -107,7 +107,8 @@ def bootstrap(
     """
     changed: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
     with SessionPool() as sessions, Cluster.open_for_change(workspace, name) as cluster:
-        work = Work(cluster, sessions, output or CommandOutput(), variables or {}, check)
+        cluster.use_settings(project, variables)
+        work = Work(cluster, sessions, output or CommandOutput(), check)
         # With new values or autolock, the saved state changes after each playbook, so the parts
         # cannot run in parallel.
         parallel = not changed and cluster.shape.autolock is None and not check
@@ -115,6 +116,8 @@ def bootstrap(
             work.consul_started.set()
         with _declared(work, changed):
             run_phases(phases(parts, parallel=parallel), work)
+        if not check:
+            cluster.project.store_variables(cluster.store)
 
 
 def connect(work: Work, output: PhaseOutput) -> None:
@@ -192,7 +195,6 @@ def _form(
             sessions=work.sessions,
             subscribers=[output, *subscribers],
             check=work.check,
-            variables=work.variables,
         )
     except PlaybookFailed as error:
         work.runs.append(error.run)

@@ -9,8 +9,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
 from provision.cluster.releases import declare
 from provision.cluster.shape import Shape
 from provision.errors import DataError, UsageError, did_you_mean
@@ -25,6 +26,9 @@ from provision.verify.checks.base import ClusterView, Node
 from provision.verify.consul_tokens import ConsulTokens
 from provision.verify.nodes import AgentNodes, UnreachableNodes
 
+if TYPE_CHECKING:
+    from provision.inventory import Inventory
+
 
 @dataclass(slots=True)
 class Cluster:
@@ -35,6 +39,8 @@ class Cluster:
         shape: the declared shape.
         driver: creates the machines.
         endpoints: the addresses of machines by name. Machines that do not exist yet have none.
+        project: the ``provision.yaml`` that the current command applies.
+        variables: extra variables of all playbooks that the current command runs.
     """
 
     store: ClusterStore
@@ -43,6 +49,8 @@ class Cluster:
     driver_options: Mapping[str, str]
     subnet: str | None
     endpoints: dict[str, Endpoint]
+    project: ProjectFile = dataclasses.field(default_factory=ProjectFile)
+    variables: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
     @classmethod
     def open(cls, workspace: Path, name: str) -> Cluster:
@@ -153,6 +161,20 @@ class Cluster:
             if spec.name in self.endpoints
         ]
 
+    def use_settings(self, project: ProjectFile | None, extra: Mapping[str, Any] | None) -> None:
+        """Use a ``provision.yaml`` and the variables of ``-e`` in this command only."""
+        self.project = project or ProjectFile()
+        self.variables = {**self.project.variables, **(extra or {})}
+
+    def inventory(self) -> Inventory:
+        """Load the inventory. A ``provision.yaml`` replaces the variables of an earlier one."""
+        from provision.inventory import load_inventory
+
+        inventory = load_inventory([str(self.store.inventory)])
+        if self.project.exists:
+            inventory.ignore_file(variables_file(self.store))
+        return inventory
+
     def save(self) -> None:
         """Write the state and the files that are generated from it, such as the inventory."""
         # This imports PyYAML, which takes 30 ms and is not needed to read a cluster.
@@ -256,13 +278,12 @@ class NoSuchCluster(UsageError):
 
 def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
     """Return the error for a missing cluster. Its hint contains the names of existing clusters."""
-    from provision.cluster.project_file import FILE, read_project_file
-
     declared = False
     with suppress(DataError):  # The file may be irrelevant, because --cluster has priority.
         declared = read_project_file(Path.cwd()).name == store.name
     names = ClusterStore.names(store.root)
-    existing = f"; existing clusters: {', '.join(names)}" if names else ""
+    select = "" if declared else ", or `provision use NAME` to select another one"
+    existing = f"{select}; existing clusters: {', '.join(names)}" if names else ""
     source = f", which ./{FILE} names" if declared else f" in {store.root}"
     return NoSuchCluster(
         f"there is no cluster '{store.name}'{source}",

@@ -146,10 +146,10 @@ def expiries(cluster: Cluster) -> list[Expiry]:
 
 
 def _datacenter(cluster: Cluster) -> str:
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     host = next(iter(inventory.match("all")), None)
     variables = inventory.variables(host) if host else {}
-    return str(variables.get("consul_datacenter", DATACENTER))
+    return str({**variables, **cluster.variables}.get("consul_datacenter", DATACENTER))
 
 
 def _fresh(pair: Pair, authority: Pair) -> bool:

@@ -13,7 +13,6 @@ from provision.cluster import consul_tls
 from provision.cluster.cluster import Cluster, call_module, target
 from provision.cluster.plays import run_playbooks
 from provision.errors import MachineError
-from provision.inventory import load_inventory
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
@@ -188,7 +187,7 @@ class ConsulOperation(Operation):
 
 def data_directory(cluster: Cluster, node: Node) -> str:
     """Return Consul's data directory on a node, quoted for a shell."""
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     hosts = inventory.match(node.name)
     return shlex.quote(str(inventory.variables(hosts[0]).get("consul_data_dir", _DATA)))
 

@@ -1,4 +1,4 @@
-"""Plan the changes that `up` would make. Planning changes nothing."""
+"""Plan the changes that `up` and `bootstrap` would make. Planning changes nothing."""
 
 from __future__ import annotations
 
@@ -9,10 +9,14 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster, declared_shape
 from provision.cluster.plays import Changes, PlaybookFailed, run_playbooks
+from provision.cluster.project_file import ProjectFile
 from provision.cluster.shape import Shape
 from provision.cluster.swarm.restart import OUTDATED, RESTART
 from provision.machines.driver import MachineSpec, MachineState
 from provision.machines.store import ClusterState, ClusterStore
+from provision.terminal import quantity
+
+_SHOWN_TASKS = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,8 +24,8 @@ class Change:
     """A planned change to one node.
 
     Parameters:
-        verb: ``create``, ``start``, ``promote``, ``demote``, ``remove``, ``configure`` or
-            ``restart``.
+        verb: ``create``, ``start``, ``promote``, ``demote``, ``remove``, ``configure``,
+            ``restart``, or ``update`` for a change that only `bootstrap` makes.
         details: a description for users.
     """
 
@@ -67,13 +71,14 @@ def plan(
     workspace: Path,
     name: str,
     options: Mapping[str, Any],
-    variables: Mapping[str, Any] | None = None,
+    project: ProjectFile | None = None,
 ) -> Plan:
     """Return the changes that `up` would make with the same options.
 
+    If all machines stay as they are, the plan also contains the changes of `bootstrap`.
+
     Parameters:
-        options: the same as for ``up``.
-        variables: extra variables of the install playbook.
+        options, project: the same as for ``up``.
 
     Raises:
         UsageError: the shape is impossible.
@@ -86,36 +91,36 @@ def plan(
     busy = {
         change.node for change in result.changes if change.verb in ("create", "start", "remove")
     }
-    nodes = [node for node in state.machines if node not in busy]
     cluster = Cluster.from_state(store, state)
-    changes = _configuration_changes(cluster, nodes, variables or {}) if nodes else ()
+    nodes = [node.name for node in cluster.nodes if node.name not in busy]
+    cluster.use_settings(project, None)
+    changes = list(_dry_run(cluster, nodes, ["install"], "configure")) if nodes else []
+    if nodes and not result.changes:
+        # An imported cluster does not have the keys of Consul's servers, which the playbook copies.
+        parts = ["swarm"] if store.imported.exists() else ["consul", "swarm"]
+        changes += _dry_run(cluster, nodes, parts, "update")
     return replace(result, changes=[*result.changes, *changes])
 
 
-def _configuration_changes(
-    cluster: Cluster, nodes: Sequence[str], variables: Mapping[str, Any]
+def _dry_run(
+    cluster: Cluster, nodes: Sequence[str], playbooks: Sequence[str], verb: str
 ) -> Iterator[Change]:
-    """Run the install playbook in check mode on running nodes, and yield a change per node."""
+    """Run playbooks in check mode on running nodes, and yield a change per node."""
     changes, failed = Changes(), set[str]()
     try:
-        run_playbooks(
-            cluster,
-            ["install"],
-            subscribers=[changes],
-            variables=variables,
-            check=True,
-            limit=nodes,
-        )
+        run_playbooks(cluster, playbooks, subscribers=[changes], check=True, limit=nodes)
     except PlaybookFailed as error:
         recap = error.run.recap.items()
         failed = {name for name, tally in recap if tally.failed or tally.unreachable}
     for node in nodes:
         tasks = [task for task in changes.by_host.get(node, ()) if task not in (OUTDATED, RESTART)]
         titles = list(dict.fromkeys(task.rpartition(" : ")[2] for task in tasks))
+        if len(titles) > _SHOWN_TASKS:
+            titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
         if node in failed:
             titles.append("more" if titles else "unknown; run `provision status` to see why")
         if titles:
-            yield Change("configure", node, ", ".join(titles))
+            yield Change(verb, node, ", ".join(titles))
         if OUTDATED in changes.by_host.get(node, ()):
             yield Change("restart", node, "its Docker Engine, after its tasks moved to other nodes")
 

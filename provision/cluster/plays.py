@@ -8,7 +8,7 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.errors import EXIT_ABORTED, MachineError
-from provision.inventory import Inventory, load_inventory
+from provision.inventory import Inventory
 from provision.playbook import load_playbook
 from provision.report.results import failure_message
 from provision.resources import resource
@@ -75,10 +75,10 @@ def run_playbooks(
     """
     modules = catalog()
     playbooks = [load_playbook(resource("playbooks", f"{name}.yml"), modules) for name in names]
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     options = RunOptions(
         check=check,
-        extra_vars={**_controller_files(inventory), **(variables or {})},
+        extra_vars={**_controller_files(inventory), **cluster.variables, **(variables or {})},
         limit=",".join(limit) or None,
         pending_handlers=cluster.store.owed_handlers,
         task_timeout=LONGEST_TASK,

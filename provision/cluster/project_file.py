@@ -40,6 +40,7 @@ class ProjectFile:
         servers: existing servers and inventories.
         driver_options: options of the driver.
         variables: extra variables of the playbooks.
+        exists: False without a file. The cluster then keeps the variables of an earlier file.
     """
 
     name: str | None = None
@@ -48,18 +49,19 @@ class ProjectFile:
     driver: str | None = None
     driver_options: Mapping[str, str] = field(default_factory=dict)
     variables: Mapping[str, Any] = field(default_factory=dict)
+    exists: bool = False
 
     def store_variables(self, store: ClusterStore) -> None:
         """Add the variables to the cluster's inventory, so that later playbooks use them, too."""
-        path = _variables_file(store)
-        if self.variables or path.exists():
+        path = variables_file(store)
+        if self.variables or (self.exists and path.exists()):
             store.write_file(path, dump_data(dict(self.variables)))
 
 
 def read_project_file(folder: Path) -> ProjectFile:
     """Return the declaration in a folder. It is empty if the folder has no ``provision.yaml``.
 
-    Templates in the file are not evaluated, because it may come from an untrusted repository.
+    Templates in the file are not evaluated.
 
     Raises:
         DataError: the file is not valid.
@@ -71,11 +73,12 @@ def read_project_file(folder: Path) -> ProjectFile:
     except (OSError, UnicodeDecodeError) as error:
         raise DataError(f"cannot read the file: {error}", at=Location(FILE)) from None
     document = parse_yaml(text, FILE, trusted=False)
-    values = {} if document is None else document
-    _validate(values, json.loads(SCHEMA.read_text(encoding="utf-8")), Location(FILE), "")
-    # The parser returns strings with a location, which cannot be written to the cluster's state.
-    settings = {key: str(v) if isinstance(v, str) else v for key, v in values.items()}
-    shape = {key: settings[key] for key in _SHAPE if key in settings}
+    if document is None:
+        return ProjectFile(exists=True)
+    _validate(document, json.loads(SCHEMA.read_text(encoding="utf-8")), Location(FILE), "")
+    # Values with a location cannot be written to the cluster's state.
+    values = plain_yaml(text, FILE)
+    shape = {key: values[key] for key in _SHAPE if key in values}
     consul, swarm = dict(values.get("consul", {})), dict(values.get("swarm", {}))
     if "secure" in consul:
         shape["insecure_consul"] = not consul.pop("secure")
@@ -87,24 +90,33 @@ def read_project_file(folder: Path) -> ProjectFile:
         **{f"swarm_{key}": value for key, value in swarm.items()},
     }
     if "networks" in values:
-        variables["swarm_networks"] = values["networks"]
+        variables["swarm_networks"] = _with_services(values["networks"])
     return ProjectFile(
-        name=settings.get("name"),
+        name=values.get("name"),
         shape=shape,
-        servers=tuple(str(server) for server in values.get("servers", ())),
-        driver=settings.get("driver"),
+        servers=tuple(values.get("servers", ())),
+        driver=values.get("driver"),
         driver_options={key: str(value) for key, value in values.get("driver_options", {}).items()},
         variables=variables,
+        exists=True,
     )
 
 
-def _variables_file(store: ClusterStore) -> Path:
+def _with_services(networks: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the networks with the attachable network ``services``, which checks need."""
+    by_name = {network["name"]: network for network in networks}
+    by_name["services"] = {"name": "services", "attachable": True, **by_name.get("services", {})}
+    return list(by_name.values())
+
+
+def variables_file(store: ClusterStore) -> Path:
+    """Return the file in which a cluster keeps the variables of its ``provision.yaml``."""
     return store.directory / "group_vars" / "all" / "project.yml"
 
 
 def stored_variables(store: ClusterStore) -> dict[str, Any]:
     """Return the variables that ``store_variables`` has added to a cluster's inventory."""
-    file = _variables_file(store)
+    file = variables_file(store)
     return plain_yaml(file.read_text(encoding="utf-8"), str(file)) if file.exists() else {}
 
 

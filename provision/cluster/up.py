@@ -18,6 +18,7 @@ from provision.cluster.operation import Operation, SwarmOperation, convert_no_an
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plan import Plan, plan_of
 from provision.cluster.plays import Changes, run_playbooks
+from provision.cluster.project_file import ProjectFile
 from provision.cluster.servers import misnamed, require_free
 from provision.cluster.shape import Shape
 from provision.cluster.swarm.placement import MOVE
@@ -41,7 +42,6 @@ class Work:
         plan: the planned changes.
         cluster: the cluster with its new shape.
         specs: the machines to create, with their images.
-        variables: extra variables of the install playbook.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
         install: whether to install Docker and Consul.
         machines: maps each machine's name to ``created``, ``adopted``, ``started``, or ``running``
@@ -53,7 +53,6 @@ class Work:
     sessions: SessionPool
     output: CommandOutput
     specs: Sequence[MachineSpec]
-    variables: Mapping[str, Any]
     wait: float
     install: bool
     machines: Mapping[str, str] = field(default_factory=dict)
@@ -96,6 +95,7 @@ def up(
     driver_options: Mapping[str, str] | None = None,
     output: CommandOutput | None = None,
     install: bool = True,
+    project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
     approve: Callable[[Plan], None] | None = None,
     wait: float = MOVE,
@@ -112,7 +112,8 @@ def up(
         driver_options: new options of the driver. The cluster keeps its other options.
         output: shows the phases.
         install: whether to install Docker and Consul.
-        variables: extra variables of the install playbook.
+        project: a ``provision.yaml``. The cluster keeps its variables if the command succeeds.
+        variables: extra variables of the playbooks, for this command only.
         approve: called with a plan that removes or demotes nodes, before anything changes. It
             raises an error to refuse the plan. None refuses every such plan.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
@@ -128,6 +129,7 @@ def up(
         shape = declared_shape(state, options, name)
         require_free(store, shape.named)
         cluster = _declare(store, state, shape, driver, driver_options or {})
+        cluster.use_settings(project, variables)
         plan = plan_of(store, state, shape)
         cluster.shape = plan.after
         if plan.reduces:
@@ -139,8 +141,9 @@ def up(
             approve(plan)
         specs = cluster.shape.specs(name)
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
-        work = Work(plan, cluster, sessions, output, specs, variables or {}, wait, install)
+        work = Work(plan, cluster, sessions, output, specs, wait, install)
         seconds = run_phases(phases(), work)
+        cluster.project.store_variables(store)
         return Up(cluster, work.machines, _joined(work) if install else (), seconds)
 
 
@@ -171,7 +174,7 @@ def prepare_image(work: Work, output: PhaseOutput) -> None:
     prepare(work.cluster, work.specs, output.say)
     if work.install:
         work.specs = with_baked_images(
-            work.cluster, work.specs, work.variables, say=output.say, subscribers=[output]
+            work.cluster, work.specs, work.cluster.variables, say=output.say, subscribers=[output]
         )
     new = [spec for spec in work.specs if spec.name not in work.cluster.endpoints]
     output.result = ", ".join(dict.fromkeys(spec.image for spec in new if spec.image))
@@ -224,7 +227,7 @@ def install(work: Work, output: PhaseOutput) -> None:
         sessions=work.sessions,
         subscribers=[output, changes],
         # On existing nodes, the tasks of services have to move before Docker restarts.
-        variables={"docker_restart": is_new, **work.variables},
+        variables={"docker_restart": is_new, **work.cluster.variables},
     )
     outdated = [host for host, tasks in changes.by_host.items() if OUTDATED in tasks]
     if outdated and not is_new:

@@ -50,6 +50,7 @@ class Inventory:
         self._groups_map: dict[str, list[str]] | None = None
         self._additions: list[Callable[[], object]] = []
         self._plugins: VarsPlugins = lambda folder, entity: []
+        self._ignored_files: set[str] = set()
 
     @property
     def warnings(self) -> list[str]:
@@ -178,6 +179,11 @@ class Inventory:
             self._playbook_folders.append(VariableFolder(directory, self.vault))
             self._variables.clear()
 
+    def ignore_file(self, path: Path) -> None:
+        """Leave out the variables of one file in ``group_vars`` or ``host_vars``."""
+        self._ignored_files.add(str(path))
+        self._variables.clear()
+
     def use_plugins(self, plugins: VarsPlugins) -> None:
         """Use the variables of vars plugins, which files in the same folder override."""
         self._plugins = plugins
@@ -208,7 +214,7 @@ class Inventory:
         for folder in folders:
             layers += self._plugins(folder.folder, host)
             layers += [(str(path), data) for path, data in folder.of_host(host.name)]
-        return layers
+        return [(label, data) for label, data in layers if label not in self._ignored_files]
 
     def variables(self, host: Host) -> dict[str, Any]:
         """Return the merged variables of a host. Do not change the result, which is cached.

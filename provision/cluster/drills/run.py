@@ -14,7 +14,6 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
 from provision.errors import MachineError, UsageError
-from provision.inventory import load_inventory
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import NoAnswer, Node
 from provision.verify.nodes import UnreachableNodes
@@ -123,7 +122,7 @@ def _target(cluster: Cluster, drills: Sequence[Drill], name: str | None) -> Node
 
 def require_allowed(cluster: Cluster) -> None:
     """Raise UsageError if the cluster's variables do not allow drills."""
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     values = {str(inventory.variables(host).get("drills")) for host in inventory.match("all")}
     if values != {ALLOWED}:
         file = cluster.store.secrets.with_name("drills.yml")

@@ -25,7 +25,6 @@ from provision.cluster.down import down
 from provision.cluster.plays import run_playbooks
 from provision.cluster.shape import MIN_MEMORY, Shape
 from provision.errors import ProvisionError
-from provision.inventory import load_inventory
 from provision.machines import baked_image
 from provision.machines.cache import cache_directory
 from provision.machines.docker.engine import Engine
@@ -39,6 +38,7 @@ from provision.runner.events import Subscriber
 
 SOFTWARE = (
     "docker_source",
+    "docker_version",
     "docker_repository_url",
     "docker_packages_of_source",
     "docker_extra_packages",
@@ -97,7 +97,7 @@ def with_baked_images(
         PlaybookFailed: Docker and Consul could not be installed.
     """
     drivers = {entry.name: entry.driver for entry in cluster.shape.named}
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     options = cluster.driver_options if cluster.driver.name == "docker" else {}
     images: dict[str, str] = {}
     machines = []

@@ -18,7 +18,6 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_of, manager_of, refusals
 from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
-from provision.inventory import load_inventory
 
 Say = Callable[[str, str], None]
 """Shows progress, given a node or "" and a line. Any thread may call it."""
@@ -48,7 +47,7 @@ def nodes_of(cluster: Cluster, pattern: str) -> list[str]:
     Raises:
         UsageError: no node matches.
     """
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     matched = {host.name for host in inventory.match(pattern)}
     names = [name for name in cluster.endpoints if name in matched]
     if not names:

@@ -15,7 +15,6 @@ from provision.cluster.images.programs import add_package, add_wheel
 from provision.cluster.images.push import Say, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.errors import UsageError
-from provision.inventory import load_inventory
 from provision.resources import resource
 
 APPLETS = ("cat", "hostname", "httpd", "kill", "printf", "rm", "sh", "sleep", "wget")
@@ -52,7 +51,7 @@ def _web(tree: Tree, folder: Path) -> None:
     for applet in APPLETS:
         tree.links[f"/bin/{applet}"] = "busybox"
     tree.add(resource("playbooks", "stacks", "serve"), "/usr/local/bin/serve")
-    tree.texts["/www/private/index.html"] = b"This page needs an account.\n"
+    tree.texts["/www/private/index.html"] = b"You are logged in to your account.\n"
 
 
 def _traefik(tree: Tree, folder: Path) -> None:
@@ -86,7 +85,7 @@ def require(cluster: Cluster, example: Example) -> None:
     """
     if not example.needs_catalog:
         return
-    inventory = load_inventory([str(cluster.store.inventory)])
+    inventory = cluster.inventory()
     for host in inventory.match("all"):
         variables = inventory.variables(host)
         # The role consul also registers services if monitoring is enabled.

@@ -25,6 +25,14 @@ import yaml
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
+DECLARATION = """
+nodes: 1
+cpus: 1
+memory: 1024
+docker: {log_max_size: 7m}
+consul: {datacenter: lab}
+networks: [{name: first, subnet: 10.10.1.0/24}]
+"""
 PLAYBOOK = """
 - hosts: all
   tasks:
@@ -80,7 +88,7 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     project = folder / "project"
     project.mkdir()
     cluster = f"t{uuid.uuid4().hex[:6]}"
-    (project / "provision.yaml").write_text(f"{{name: {cluster}, nodes: 1, cpus: 1, memory: 1024}}")
+    (project / "provision.yaml").write_text(f"name: {cluster}{DECLARATION}")
     (project / "site.yml").write_text(PLAYBOOK)
     try:
         yield Job(project, source, folder / "bin", cluster)
@@ -107,6 +115,18 @@ def test_gitlab_job_fails_only_if_the_cluster_has_drifted(job: Job) -> None:
     job.run(commands, {**variables, "PROVISION_PLAY": "site.yml -e release=1"})
     shutil.rmtree(job.folder / "provision-source")
     job.run(commands, {**variables, "PROVISION_PLAY": "site.yml -e release=2"}, expect=3)
+
+
+def test_one_run_applies_an_edit_of_the_project_file(job: Job) -> None:
+    file = job.folder / "provision.yaml"
+    file.write_text(file.read_text().replace("log_max_size: 7m", "log_max_file: 9"))
+    job.run("provision up && cd .. && provision up && provision plan --exit-on-change", {})
+    job.run("provision ssh 1 cat /etc/docker/daemon.json > daemon.json", {})
+    options = json.loads((job.folder / "daemon.json").read_text())["log-opts"]
+    assert options == {"max-size": "10m", "max-file": "9"}
+    file.write_text(file.read_text().replace("networks: [", "networks: [{name: second}, "))
+    job.run("provision plan --exit-on-change", {}, expect=3)
+    job.run("provision bootstrap && provision plan --exit-on-change", {})
 
 
 def test_jenkins_job_reports_the_line_that_failed_and_removes_the_cluster(job: Job) -> None:

@@ -24,6 +24,7 @@ from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.http_proxy import default_address
+from tests.integration.online.docker_packages import docker_packages
 from tests.integration.online.registry import registry
 from tests.integration.online.sites import CONSUL, sites
 
@@ -53,6 +54,7 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
     ):
         environment.setenv("PROVISION_REGISTRY", f"{address}/library")
         variables = {
+            "docker_version": docker_packages()[-1].name.split("_")[1].partition(".")[0],
             "docker_repository_url": f"{url}/linux",
             # This is the default since Engine 29.
             "docker_daemon_options": {"features": {"containerd-snapshotter": True}},

@@ -19,6 +19,7 @@ def test_up_installs_from_a_registry_and_the_vendors_releases(online: Online) ->
     for line in (
         r"node image: building provision-node:\S+ from 127\.0\.0\.1:\d+/library/debian:bookworm",
         r"Docker from https://\S+/linux: \S+ answers",
+        r"Install the selected version\] \*+\n(?!skipping)",
         r"Consul from release: https://\S+/consul has 1\.8\.7",
     ):
         assert re.search(line, online.up), f"{line}\n{online.up}\n{online.requests}"

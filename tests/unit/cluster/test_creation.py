@@ -136,7 +136,6 @@ def test_up_tells_new_machines_from_those_that_it_only_started(tmp_path: Path) -
         sessions=SessionPool(),
         output=output,
         specs=shape.specs("lab"),
-        variables={},
         wait=0,
         install=False,
     )

@@ -10,6 +10,7 @@ import pytest
 
 from provision.cluster import plays
 from provision.errors import MachineError
+from provision.inventory import load_inventory
 from provision.transport.pool import SessionPool
 from tests.unit.runner.harness import Project
 from tests.unit.runner.local_sessions import LocalSessions
@@ -34,8 +35,13 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("all: {hosts: {one: {}, two: {}}, vars: {ansible_connection: local}}\n")
     monkeypatch.setattr(plays, "resource", lambda _, name: tmp_path / name)
+    return cluster_of(inventory)
+
+
+def cluster_of(inventory: Path) -> Any:
+    store = SimpleNamespace(inventory=inventory, owed_handlers=inventory.with_name("owed"))
     return SimpleNamespace(
-        store=SimpleNamespace(inventory=inventory, owed_handlers=tmp_path / "owed")
+        store=store, variables={}, inventory=lambda: load_inventory([str(inventory)])
     )
 
 
@@ -86,8 +92,7 @@ def test_nothing_replaces_the_variables_that_name_files_of_the_controller(
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("all: {hosts: {one: {}}, vars: {ansible_connection: local}}\n")
     monkeypatch.setattr(plays, "resource", lambda _, name: tmp_path / name)
-    store = SimpleNamespace(inventory=inventory, owed_handlers=tmp_path / "owed")
-    cluster: Any = SimpleNamespace(store=store)
+    cluster = cluster_of(inventory)
     with SessionPool() as sessions:
         assert plays.run_playbooks(cluster, ["work"], sessions=sessions).exit_code == 0
 

@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from provision.cluster.project_file import FILE, SCHEMA, read_project_file
+from provision.cluster.project_file import FILE, SCHEMA, read_project_file, stored_variables
 from provision.errors import DataError
+from provision.machines.store import ClusterStore
 from provision.resources import resource
 
 SECTIONS = ("docker", "consul", "swarm")
@@ -49,7 +50,7 @@ variables: {proxy_environment: {http_proxy: "http://proxy"}}
         "docker_source": "distribution",
         "consul_version": "1.21.5",
         "consul_dns": True,
-        "swarm_networks": [{"name": "services", "subnet": "10.10.1.0/24"}],
+        "swarm_networks": [{"name": "services", "subnet": "10.10.1.0/24", "attachable": True}],
     }
 
 
@@ -65,6 +66,19 @@ def test_names_can_be_written_to_the_state_of_a_cluster(tmp_path: Path) -> None:
         "root@192.0.2.1",
         "trixie",
     ]
+
+
+def test_variables_are_stored_until_a_file_removes_them(tmp_path: Path) -> None:
+    store = ClusterStore(tmp_path / "state", "lab")
+    project = read(tmp_path, "{docker: {version: '28'}, networks: [{name: extra}]}")
+    project.store_variables(store)
+    read_project_file(tmp_path / "elsewhere").store_variables(store)
+    assert stored_variables(store) == {
+        "docker_version": "28",
+        "swarm_networks": [{"name": "extra"}, {"name": "services", "attachable": True}],
+    }
+    read(tmp_path, "nodes: 3").store_variables(store)
+    assert stored_variables(store) == {}
 
 
 def test_a_folder_without_the_file_declares_nothing(tmp_path: Path) -> None:

@@ -6,6 +6,9 @@
 #                 else the distribution.
 docker_source: auto
 
+# Version to install on nodes without Docker, such as 28 or 28.5.2. By default the latest of the source.
+docker_version: ""
+
 # Docker's package repository, or a mirror that has DISTRIBUTION/gpg and DISTRIBUTION/dists/.
 docker_repository_url: https://download.docker.com/linux
 

@@ -8,6 +8,10 @@ argument_specs:
         choices: [auto, distribution, docker-ce]
         default: auto
         description: Source of Docker Engine. With auto, an installed Engine is kept.
+      docker_version:
+        type: str
+        default: ""
+        description: Version to install on nodes without Docker, such as 28 or 28.5.2. By default the latest of the source.
       docker_repository_url:
         type: str
         default: https://download.docker.com/linux

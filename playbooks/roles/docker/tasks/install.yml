@@ -49,6 +49,18 @@
         group: root
         mode: "0644"
 
+# apt compares the beginning of versions. Those of Docker's own packages begin with "5:".
+- name: Install the selected version
+  ansible.builtin.apt:
+    name: "{{ docker_packages_of_source[docker_chosen_source] | map('regex_replace', '^(docker.*)', docker_pinned) | list }}"
+    install_recommends: false
+    update_cache: true
+  vars:
+    docker_pinned: '\1={{ "5:" if docker_chosen_source == "docker-ce" else "" }}{{ docker_version }}*'
+  when:
+    - docker_version | string | length > 0
+    - docker_found.rc != 0
+
 - name: Install the packages
   ansible.builtin.apt:
     name: "{{ docker_packages_of_source[docker_chosen_source] + docker_extra_packages }}"

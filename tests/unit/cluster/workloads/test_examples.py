@@ -11,12 +11,16 @@ import pytest
 
 from provision.cluster.workloads.examples import EXAMPLES, require
 from provision.errors import UsageError
+from provision.inventory import load_inventory
 
 
 def cluster(folder: Path, variables: dict[str, bool]) -> Any:
     inventory = folder / "hosts.yml"
     inventory.write_text(json.dumps({"all": {"hosts": {"n1": {}}, "vars": variables}}))
-    return SimpleNamespace(store=SimpleNamespace(inventory=inventory, secrets=folder / "secrets"))
+    return SimpleNamespace(
+        store=SimpleNamespace(secrets=folder / "secrets"),
+        inventory=lambda: load_inventory([str(inventory)]),
+    )
 
 
 @pytest.mark.parametrize("variables", [{"consul_services": True}, {"monitoring": True}])
