@@ -87,6 +87,7 @@ MAY_CREATE_TEMPLATES = {
     "templating/lookups/files.py",  # template files
     "templating/templar.py",  # values decrypted with the user's password
     "templating/template_files.py",  # ansible_managed, a setting of the user
+    "runner/variables/vars_plugins.py",  # only text that the user's plugin marks as trusted
 }
 """Files that may mark text as a template, because they read it from a user of this machine."""
 
