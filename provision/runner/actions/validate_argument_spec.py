@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from provision.agent.spec import ArgumentError, Param, Spec
-from provision.errors import did_you_mean
+from provision.errors import nearest
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 
@@ -75,7 +75,7 @@ def _check(
         path: The names of the options that contain the dictionary.
         parent: The innermost of them, with the rules for combinations.
     """
-    suffix = f" (in {'.'.join(path)})" if path else ""
+    suffix = f" found in {' -> '.join(path)}" if path else ""
     undeclared += _remove_undeclared(options, values, path)
     yield from (error + suffix for error in _check_values(options, values, parent))
     for name, option in options.items():
@@ -101,8 +101,9 @@ def _remove_undeclared(
     if not undeclared:
         return
     names = ", ".join(".".join((*path, name)) for name in undeclared)
-    hint = did_you_mean(undeclared[0], options) or f"supported: {', '.join(sorted(options))}"
-    yield f"unsupported parameters: {names}; {hint}"
+    similar = nearest(undeclared[0], options)
+    hint = f" Did you mean '{similar}'?" if similar else ""
+    yield f"{names}. Supported parameters include: {', '.join(sorted(options))}.{hint}"
     for key in [key for key in values if key not in options]:
         del values[key]
 
@@ -125,7 +126,9 @@ def _check_values(
         elif name in values and option.get("required"):
             kind = str(option.get("type") or "str")
             if kind not in _TEXT:
-                yield f"'{name}' must be of type {kind}, not null"
+                source, article = ('"None"', "an") if kind == "int" else (str(type(None)), "a")
+                reason = f"{source} cannot be converted to {article} {kind}"
+                yield f"{_type_error(name, None, kind)}: {reason}"
     for name, option in options.items():
         if name in values and option.get("choices"):
             yield from _check_choices(name, option["choices"], values[name])
@@ -137,7 +140,7 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
     try:
         values[name] = _convert(kind, values[name])
     except ArgumentError as error:
-        yield f"'{name}' must be of type {kind}{_reason(option, error)}"
+        yield _type_error(name, values[name], kind) + _reason(option, error)
         return
     element = option.get("elements")
     if kind != "list" or not element:
@@ -146,6 +149,12 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
         values[name] = [_convert(str(element), value) for value in values[name]]
     except ArgumentError as error:
         yield f"each item of '{name}' must be of type {element}{_reason(option, error)}"
+
+
+def _type_error(name: str, value: Any, kind: str) -> str:
+    """Return Ansible's sentence about a wrong type, which tests of roles compare."""
+    actual = next((base for base in (str, dict, list) if isinstance(value, base)), type(value))
+    return f"argument '{name}' is of type {actual.__name__} and we were unable to convert to {kind}"
 
 
 def _reason(option: Mapping[str, Any], error: ArgumentError) -> str:

@@ -20,12 +20,12 @@ def test_all_errors_are_reported() -> None:
     given = {"a": "one", "c": [1, "two"], "d": "z", "e": {"g": 2, "h": 3}}
     assert find_errors(options, given) == [
         "missing required arguments: b",
-        "'a' must be of type int: 'one' is not a number",
+        "argument 'a' is of type str and we were unable to convert to int: 'one' is not a number",
         "each item of 'c' must be of type int: 'two' is not a number",
         "'d' must be one of x, y; got z",
-        "missing required arguments: f (in e)",
-        "'g' must be one of 1; got 2 (in e)",
-        "unsupported parameters: e.h; supported: f, g",
+        "missing required arguments: f found in e",
+        "'g' must be one of 1; got 2 found in e",
+        "e.h. Supported parameters include: f, g.",
     ]
 
 
@@ -52,7 +52,7 @@ def test_rules_for_combinations_are_checked(
     options: dict[str, dict[str, Any]] = {"it": {"type": "dict", "options": inner, **rule}}
     (problem,) = find_errors(options, {"it": given})
     assert says in problem
-    assert problem.endswith("(in it)")
+    assert problem.endswith("found in it")
     assert (
         find_errors(options, {"it": {"p": 3, "q": 4, "r": 5}} if "exclusive" not in says else {})
         == []
@@ -76,5 +76,12 @@ def test_valid_arguments_are_accepted() -> None:
 
 def test_errors_do_not_show_secrets() -> None:
     options: dict[str, dict[str, Any]] = {"a": {"type": "int", "no_log": True, "aliases": ["b"]}}
-    assert find_errors(options, {"a": "hush"}) == ["'a' must be of type int"]
+    assert find_errors(options, {"a": "hush"}) == [
+        "argument 'a' is of type str and we were unable to convert to int"
+    ]
     assert secrets(options, {"b": "hush"}) == ["hush"]
+
+
+def test_a_required_list_cannot_be_null() -> None:
+    (error,) = find_errors({"ports": {"type": "list", "required": True}}, {"ports": None})
+    assert error.startswith("argument 'ports' is of type NoneType")
