@@ -85,11 +85,17 @@ class ProvisionError(Exception):
     def __str__(self) -> str:
         return self.message
 
-    def render(self) -> str:
-        """Return the complete message as plain text of several lines."""
-        place = f"{self.at}: " if self.at else ""
+    def render(self, *, ansible_layout: bool = False) -> str:
+        """Return the complete message as plain text of several lines.
+
+        Parameters:
+            ansible_layout: show the location in a line below the message instead of before it.
+        """
+        place = f"{self.at}: " if self.at and not ansible_layout else ""
         host = f"[{self.host}] " if self.host else ""
         lines = [f"{place}{host}{self.message}"]
+        if self.at and ansible_layout:
+            lines.append(f"Origin: {self.at}")
         if self.at and (excerpt := self.at.excerpt()):
             lines.append(excerpt)
         if self.hint:

@@ -114,7 +114,8 @@ def run(arguments: list[str]) -> int:
         _show_error(*_explained(error))
         return error.exit_code
     except ProvisionError as error:
-        _show_error(options.addressed(error.render()), label=options.error_label)
+        message = options.addressed(error.render(ansible_layout=options.ansible_errors))
+        _show_error(message, label="[ERROR]:" if options.ansible_errors else "error:")
         if _wants_traceback(arguments):
             _show_traceback(error)
         return error.exit_code

@@ -43,14 +43,14 @@ class Settings:
         verbosity: the number of -v options.
         color: whether to print colors. None uses them only on a terminal.
         record: a record of the command for --html, or None without this option.
-        error_label: the beginning of the error that ends the command.
+        ansible_errors: show the error that ends the command as ansible-playbook does.
     """
 
     named: str | None = None
     verbosity: int = 0
     color: bool | None = None
     record: CommandRecord | None = None
-    error_label: str = "error:"
+    ansible_errors: bool = False
 
     @property
     def cluster(self) -> str:

@@ -166,7 +166,7 @@ def command(
     from provision.cli.playbook_reader import PlaybookReader
     from provision.playbook.errors import IgnoredKeyword
 
-    settings(ctx).error_label = "[ERROR]:"  # as ansible-playbook and this command's failed tasks
+    settings(ctx).ansible_errors = True
     dask_cluster = scheduler_from(scheduler, scheduler_ca, scheduler_cert, scheduler_key)
     configured = ansible_settings()
     vault = vault_from(vault_files, vault_ids, ask_vault_pass)
@@ -268,7 +268,7 @@ def _check_syntax(
         reader.inventory(sources)  # The names of imported files may depend on its groups.
     findings = reader.check_syntax()
     for finding in findings:
-        click.echo(f"[WARNING]: {finding.render()}\n", err=True)
+        click.echo(f"[WARNING]: {finding.render(ansible_layout=True)}\n", err=True)
     if findings:
         click.echo("hint: use --strict to treat these warnings as errors", err=True)
     for path in playbooks:

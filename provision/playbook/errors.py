@@ -15,8 +15,11 @@ class PlaybookErrors(PlaybookError):
 
     others: tuple[PlaybookError, ...] = field(default=(), kw_only=True)
 
-    def render(self) -> str:
-        parts = [PlaybookError.render(self), *(other.render() for other in self.others)]
+    def render(self, *, ansible_layout: bool = False) -> str:
+        parts = [
+            PlaybookError.render(error, ansible_layout=ansible_layout)
+            for error in (self, *self.others)
+        ]
         return "\n\n".join(parts)
 
 

@@ -93,7 +93,7 @@ def test_mistakes_that_ansible_accepts_are_warnings(capfd: pytest.CaptureFixture
     )
     assert run(["play", "--syntax-check", "site.yml"]) == 0
     printed = capfd.readouterr()
-    assert "[WARNING]: more.yml:1" in printed.err
+    assert "[WARNING]: " in printed.err and "\nOrigin: more.yml:1" in printed.err
     assert "mdoe" in printed.err
     assert "site.yml: no errors found" in printed.out
 
