@@ -92,6 +92,7 @@ def _console(common: Settings, configured: AnsibleSettings) -> Iterator[Subscrib
         skipped_hosts=configured.get("display_skipped_hosts", True),
         failed_stderr=configured.get("display_failed_stderr", False),
         custom_stats=configured.get("show_custom_stats", True),
+        trace=configured.get("debug", False),
         deprecations=configured.get("deprecation_warnings", True),
     )
     color = common.color

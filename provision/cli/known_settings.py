@@ -137,6 +137,7 @@ SETTINGS = (
             "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
         ),
         ("verbosity", "count", "the number of -v options"),
+        ("debug", "flag", "show each call of a module and the start of handlers, as -vvv does"),
         ("nocolor", "flag", "--no-color"),
         ("force_color", "flag", "use colors even if stdout is not a terminal"),
         (
@@ -226,7 +227,7 @@ _OTHER_VARIABLES = """action_warnings admin_users
     callback_tree_dir callbacks_enabled check_mode_markers collections_scan_sys_path color_changed
     color_debug color_deprecate color_diff_add color_diff_lines color_diff_remove color_error
     color_highlight color_included color_ok color_skip color_unreachable color_verbose color_warn
-    common_remote_group connection_plugins debug devel_warning diff_context display_args_to_stdout
+    common_remote_group connection_plugins devel_warning diff_context display_args_to_stdout
     display_traceback enable_task_debugger
     error_on_undefined_vars facts_modules filter_plugins hash_behaviour home host_pattern_mismatch
     inject_fact_vars invalid_task_attribute_failed inventory_any_unparsed_is_failed inventory_cache

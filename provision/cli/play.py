@@ -293,6 +293,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
     """Return the options of the run, from the command line and from Ansible's settings."""
     from provision.runner.options import RunOptions
 
+    verbosity = max(values["verbosity"], configured.get("log_verbosity", 0))
     return RunOptions(
         vault=vault,
         step=step,
@@ -305,6 +306,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         forks=values["forks"] or 50,
         timeout=values["timeout"],
         task_timeout=configured.get("task_timeout"),
+        trace=configured.get("debug", False) or verbosity > 2,
         no_log=configured.get("no_log", False),
         roles_path=configured.roles_path,
         host_key_checking=configured.get("host_key_checking", True),

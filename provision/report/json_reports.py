@@ -13,6 +13,7 @@ With ``--json`` every object has ``event`` (the name of a class in
 - ``HostFinished``: task_id, host, status, result, ignored, rescued, delegate,
   notify, duration
 - ``Warned``: message, location
+- ``Traced``: message
 - ``RunFinished``: recap, duration, exit_code, stats
 
 ``status`` is ok, changed, skipped, failed or unreachable. A ``location`` is

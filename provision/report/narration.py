@@ -67,6 +67,7 @@ class Display:
         failed_stderr: write failures to stderr.
         custom_stats: show the data of set_stats.
         deprecations: show deprecation warnings.
+        trace: show the runner's internal steps at any verbosity.
     """
 
     result_format: str = "json"
@@ -76,6 +77,7 @@ class Display:
     failed_stderr: bool = False
     custom_stats: bool = True
     deprecations: bool = True
+    trace: bool = False
 
 
 def heading(text: str) -> Line:
@@ -143,6 +145,8 @@ class Narrator:
                 yield Line("")
                 yield heading(f"PLAY [{clean(event.play)}]")
                 yield Line("skipping: no hosts matched", "skipped")
+            case events.Traced() if self._verbosity > 2 or self._display.trace:
+                yield Line(clean(event.message))
             case events.MetaFinished():
                 yield from self._meta(event)
             case events.RunFinished():

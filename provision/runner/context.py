@@ -14,6 +14,7 @@ from provision.playbook.model import Task
 from provision.playbook.settings import module_defaults_for
 from provision.runner.censor import Censor
 from provision.runner.connections.resolver import Connection
+from provision.runner.events import Traced
 from provision.runner.outcome import Outcome, Result, add_lines
 from provision.runner.play.state import PlayState
 from provision.runner.state import RunState
@@ -120,6 +121,7 @@ class TaskContext:
         if self.before_call is not None:
             self.before_call(request)
         self.run.first_use(self.session)
+        self._trace(request)
         reply = self.session.call(request)
         return self.result_of(reply), reply.blob
 
@@ -127,11 +129,25 @@ class TaskContext:
         """Send a request without waiting for its reply."""
         try:
             self.run.first_use(self.session)
+            self._trace(request)
             return self.session.submit(request)
         except Unreachable as error:  # result() raises it, so that nobody tries to connect again
             failed: Future[Reply] = Future()
             failed.set_exception(error)
             return failed
+
+    def _trace(self, request: Request) -> None:
+        """Publish a call without its arguments, which may be secret."""
+        if not self.run.options.trace:
+            return
+        module = self.spec.name if request.module == "foreign" else request.module
+        message = f"<{self.host}> EXEC {module}"
+        if not self.censor.no_log:
+            if self.delegate:
+                message += f" on {self.delegate}"
+            if become := self.connection.become:
+                message += f" as {become.user}"
+        self.run.publish(Traced(message=self.censor.text(message)))
 
     def request(
         self,

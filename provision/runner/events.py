@@ -195,6 +195,13 @@ class Warned(Event):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Traced(Event):
+    """The runner has taken an internal step. Only runs with the option ``trace`` publish it."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class PluginOutput(Event):
     """A callback plugin has printed text.
 

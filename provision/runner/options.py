@@ -38,6 +38,7 @@ class RunOptions:
         task_timeout: How long a task without ``timeout`` may take on a host, in seconds.
         no_log: Hide the results of tasks without ``no_log``.
         verbosity: The number of ``-v`` options.
+        trace: Publish each call of a module, and the start of handlers at the end of a section.
         pending_handlers: The file with notified handlers that have not run, for the next run. None
             saves nothing.
         resume_handlers: Run the handlers in that file. False discards them.
@@ -83,6 +84,7 @@ class RunOptions:
     task_timeout: float | None = None
     no_log: bool = False
     verbosity: int = 0
+    trace: bool = False
     pending_handlers: Path | None = None
     resume_handlers: bool = True
     roles_path: Sequence[Path] = ()

@@ -97,6 +97,7 @@ class Cursor:
         handlers: The play's handlers.
         runs: Tells whether the host runs a task at all (tags, ``--start-at-task``).
         force_handlers: Run handlers also after a failure.
+        on_flush: Called when notified handlers begin at the end of a section.
 
     Attributes:
         failed: The host has failed, and no rescue caught it.
@@ -109,6 +110,7 @@ class Cursor:
     handlers: Handlers
     runs: Callable[[Task, Extras], bool]
     force_handlers: bool = False
+    on_flush: Callable[[], None] | None = None
     failed: bool = False
     notified: list[str] = field(default_factory=list)
     resumed: dict[int, list[str]] = field(default_factory=dict)
@@ -276,6 +278,8 @@ class Cursor:
         path = (*frame.path, frame.index)
         if isinstance(node, Flush):
             frame.index += 1
+            if self.on_flush is not None and (self.notified or self._due):
+                self.on_flush()
             self.flush(path)
             return None
         if isinstance(node, Block):

@@ -10,6 +10,7 @@ from typing import Any
 
 from provision.errors import TemplateError
 from provision.playbook.model import Node, Play, Role, Task
+from provision.runner.events import Traced
 from provision.runner.handlers.definitions import Handlers
 from provision.runner.handlers.pending import play_key
 from provision.runner.keywords import as_bool
@@ -246,6 +247,8 @@ class PlayState:
                 resumed.setdefault(names, []).append(host)
             runs = functools.partial(self._runs, host)
             self.cursors[host] = Cursor(sections, self.handlers, runs, force, resumed=pending)
+            if self.run.options.trace:
+                self.cursors[host].on_flush = functools.partial(self._trace_flush, host)
         for names, hosts in resumed.items():
             self.run.warn(
                 "running handlers that an earlier run notified, but did not run: "
@@ -279,6 +282,9 @@ class PlayState:
         self._active[:] = self.run.available(self.hosts)
 
     # tasks and handlers
+
+    def _trace_flush(self, host: str) -> None:
+        self.run.publish(Traced(message=f"META: triggered running handlers for {host}"))
 
     def _runs(self, host: str, task: Task, extras: Extras) -> bool:
         """Return whether tags, ``--start-at-task`` and earlier roles let a host run a task."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.runner.events import TaskStarted, Warned
+from provision.runner.events import TaskStarted, Traced, Warned
 from tests.unit.runner.harness import Project
 
 PLAY = """
@@ -184,3 +184,18 @@ def test_tasks_that_a_handler_includes_are_handlers(project: Project) -> None:
               notify: h
     """)
     assert [event.handler for event in run.of(TaskStarted)] == [False, True, True, True]
+
+
+def test_a_trace_names_modules_and_the_start_of_handlers(project: Project) -> None:
+    play = """
+        - hosts: a
+          gather_facts: false
+          tasks: [{ping: {data: hush}, changed_when: true, notify: look}]
+          handlers: [{name: look, stat: {path: /}}]
+        """
+    assert not project.play(play).of(Traced)
+    assert [event.message for event in project.play(play, trace=True).of(Traced)] == [
+        "<a> EXEC ping",
+        "META: triggered running handlers for a",
+        "<a> EXEC stat",
+    ]
