@@ -152,7 +152,7 @@ SETTINGS = (
         ("display_ok_hosts", "flag", "whether to show hosts that are ok"),
         ("display_skipped_hosts", "flag", "whether to show hosts that skip a task"),
         ("display_failed_stderr", "flag", "write failures to stderr"),
-        ("deprecation_warnings", "flag", "whether to show deprecation warnings of modules"),
+        ("deprecation_warnings", "flag", "whether to show deprecation warnings"),
         ("show_custom_stats", "flag", "whether to show the data of set_stats"),
     ),
     *_settings(

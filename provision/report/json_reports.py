@@ -12,7 +12,7 @@ With ``--json`` every object has ``event`` (the name of a class in
 - ``Output``: task_id, host, text
 - ``HostFinished``: task_id, host, status, result, ignored, rescued, delegate,
   notify, duration
-- ``Warned``: message, location
+- ``Warned``: message, location, deprecation
 - ``Traced``: message
 - ``RunFinished``: recap, duration, exit_code, stats
 

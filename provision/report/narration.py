@@ -98,6 +98,7 @@ class Narrator:
         self._tasks: dict[int, events.TaskStarted] = {}
         self._shown_task: int | None = None
         self._excerpts: set[tuple[int, Location | None]] = set()
+        self._deprecations: set[str] = set()
         self._any_item_failed: dict[tuple[int, str], bool] = {}
 
     def tell(self, event: Event) -> Iterator[Line]:
@@ -125,7 +126,7 @@ class Narrator:
                 job = f"jid={clean(event.job)} started=True finished=False"
                 yield Line(f"ASYNC POLL on {event.host}: {job}", "retry")
             case events.Warned():
-                yield from _warning("WARNING", event.message, event.location)
+                yield from self._warned(event)
             case events.PluginOutput():
                 yield from (Line(t, event.style, event.error) for t in event.text.split("\n"))
             case _:
@@ -283,12 +284,20 @@ class Narrator:
             pretty=self._display.pretty,
         )
 
+    def _warned(self, event: events.Warned) -> Iterator[Line]:
+        if not event.deprecation:
+            yield from _warning("WARNING", event.message, event.location)
+        elif self._display.deprecations:
+            self._deprecations.add(event.message)
+            yield from _warning("DEPRECATION WARNING", event.message, event.location)
+
     def _warnings(self, result: Mapping[str, Any]) -> Iterator[Line]:
         for warning in warning_texts(result.get("warnings")):
             yield from _warning("WARNING", warning)
         if self._display.deprecations:
             for deprecation in warning_texts(result.get("deprecations")):
-                yield from _warning("DEPRECATION WARNING", deprecation)
+                if deprecation not in self._deprecations:
+                    yield from _warning("DEPRECATION WARNING", deprecation)
 
     def _diff(self, result: Mapping[str, Any], task_id: int | None = None) -> Iterator[Line]:
         lines = diff_lines(result.get("diff")) if result.get("changed") else []

@@ -192,6 +192,7 @@ class Warned(Event):
 
     message: str
     location: Location | None = None
+    deprecation: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)

@@ -58,6 +58,7 @@ class RunState:
             vault=options.vault,
             lenient=options.allow_broken_conditionals,
             settings=magic.settings(options),
+            deprecate=lambda message, at: self.warn(message, at, deprecation=True),
         )
         self.recap: dict[str, Tally] = {}
         self.custom_stats: dict[str, dict[str, Any]] = {}
@@ -99,12 +100,12 @@ class RunState:
             for subscriber in self._subscribers:
                 subscriber(event)
 
-    def warn(self, message: str, at: Location | None = None) -> None:
+    def warn(self, message: str, at: Location | None = None, *, deprecation: bool = False) -> None:
         """Publish a warning, but only once if several hosts cause it."""
         with self._publishing:
             if (message, at) not in self._warnings:
                 self._warnings.add((message, at))
-                self.publish(Warned(message=message, location=at))
+                self.publish(Warned(message=message, location=at, deprecation=deprecation))
 
     def warn_of_name(self, name: str, hint: str | None, at: Location) -> None:
         """Warn once of a name in a pattern that the inventory does not contain.

@@ -44,6 +44,10 @@ from provision.templating.values import OMIT, has_markers, is_template
 _CHANGES = re.compile(
     r"\.(append|clear|extend|insert|pop|popitem|remove|reverse|setdefault|sort|update)\s*\("
 )
+_DELIMITERS = "Conditionals should not be surrounded by templating delimiters; remove the braces"
+
+Deprecate = Callable[[str, Location | None], None]
+"""Receives a deprecation warning and its location."""
 
 
 class Templar:
@@ -53,6 +57,7 @@ class Templar:
         vault: passwords for ``!vault`` values.
         lenient: accept conditions that are not boolean.
         settings: the values that the lookup ``config`` returns, by their names in Ansible.
+        deprecate: receives warnings about syntax that ansible-core will stop accepting.
     """
 
     def __init__(
@@ -61,7 +66,9 @@ class Templar:
         vault: Vault | None = None,
         lenient: bool = False,
         settings: Mapping[str, Any] | None = None,
+        deprecate: Deprecate = lambda message, at: None,
     ) -> None:
+        self._deprecate = deprecate
         self.vault = vault
         self.settings = settings or {}
         self.lenient = lenient
@@ -158,7 +165,14 @@ class Templar:
         except Exception as error:  # noqa: BLE001 - items of a generator may raise anything
             raise describe(error, text, scope, at, native_environment()) from None
 
-    def condition(self, expression: Any, scope: Scope, *, at: Location | None = None) -> bool:
+    def condition(
+        self,
+        expression: Any,
+        scope: Scope,
+        *,
+        at: Location | None = None,
+        deprecations: list[str] | None = None,
+    ) -> bool:
         """Return whether a condition is true.
 
         Parameters:
@@ -167,6 +181,7 @@ class Templar:
                 2.19, refuse strings, numbers, lists and empty text. Render an expression in braces
                 first. If the result is text that a variable of the playbook or inventory contains
                 unchanged, use it as the expression.
+            deprecations: also receives the deprecation warnings.
 
         Raises:
             TemplateError: the condition is invalid, not boolean, or not trusted.
@@ -174,7 +189,9 @@ class Templar:
         if isinstance(expression, bool):
             return expression
         if isinstance(expression, list | tuple):
-            return all(self.condition(part, scope, at=at) for part in expression)
+            return all(
+                self.condition(part, scope, at=at, deprecations=deprecations) for part in expression
+            )
         at = location_of(expression) or at or scope.at
         if expression is None:
             return True
@@ -189,6 +206,10 @@ class Templar:
         value: Any = expression
         if is_template(expression) and not is_expression(expression):
             value = self.render(expression, scope, at=at)
+            if not isinstance(value, str):
+                self._deprecate(_DELIMITERS, at)
+                if deprecations is not None:
+                    deprecations.append(_DELIMITERS)
         if isinstance(value, str):
             value = self.expression(value, scope, at=at)
         if isinstance(value, bool) or self.lenient:

@@ -2,31 +2,46 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from provision.agent.spec import Param, Spec
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
+from provision.templating import is_template
+from provision.templating.compiler import is_expression
+from provision.templating.names import plain_parts
 
 
 def run(context: TaskContext) -> Result:
     args = context.args
     context.censor.always_shown = not args["quiet"]
-    written = context.task.args.get("that") if isinstance(context.task.args, dict) else None
-    # Evaluate conditions as they are written, because each is an expression. Only a template that
-    # returns a list of conditions has to be rendered first.
-    is_variable = isinstance(written, str) and isinstance(args["that"], list)
-    that = args["that"] if written is None or is_variable else written
-    conditions = that if isinstance(that, list) else [that]
-    for condition in conditions:
-        if not context.run.templar.condition(condition, context.scope, at=context.task.at):
-            return {
-                "changed": False,
-                "failed": True,
-                "assertion": condition,
-                "evaluated_to": False,
-                "msg": "Assertion failed" if args["fail_msg"] is None else args["fail_msg"],
-            }
     success = args["success_msg"]
-    return {"changed": False, "msg": "All assertions passed" if success is None else success}
+    result: Result = {
+        "changed": False,
+        "msg": "All assertions passed" if success is None else success,
+    }
+    templar, at = context.run.templar, context.task.at
+    deprecations: list[str] = []
+    for condition in _conditions(args["that"], context):
+        if not templar.condition(condition, context.scope, at=at, deprecations=deprecations):
+            message = "Assertion failed" if args["fail_msg"] is None else args["fail_msg"]
+            result.update(failed=True, assertion=condition, evaluated_to=False, msg=message)
+            break
+    if deprecations:
+        result["deprecations"] = [{"msg": text} for text in dict.fromkeys(deprecations)]
+    return result
+
+
+def _conditions(that: Any, context: TaskContext) -> list[Any]:
+    """Return the conditions, as they are written if possible. A template can return a list."""
+    if isinstance(that, str) and is_template(that) and not is_expression(that):
+        match plain_parts(str(that)):
+            case [[name]] if isinstance(context.scope.raw(name), list):
+                return list(context.scope.raw(name))
+        rendered = context.run.templar.render(that, context.scope, at=context.task.at)
+        if isinstance(rendered, list):
+            return rendered
+    return that if isinstance(that, list) else [that]
 
 
 ACTION = Action(

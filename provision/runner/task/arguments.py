@@ -40,7 +40,7 @@ def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> 
         if isinstance(source, str) and not is_whole_template(source):
             at = location_of(source) or task.at
             raise TaskFailed(f"{task.action} does not support raw params: '{source}'", at=at)
-        rendered = _render(source, scope, templar, task.at) if is_template(source) else source
+        rendered = _render(source, scope, templar, task) if is_template(source) else source
         if rendered is None or rendered is OMIT:
             continue
         if not isinstance(rendered, dict):
@@ -56,14 +56,17 @@ def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> 
     return _validate(task, spec, arguments, play)
 
 
-def _render(source: Any, scope: Scope, templar: Templar, at: Location) -> Any:
+def _render(source: Any, scope: Scope, templar: Templar, task: Task) -> Any:
     """Render arguments. Raises TemplateError, which names the argument that failed."""
     if not isinstance(source, dict):
-        return templar.render(source, scope, at=at)
+        return templar.render(source, scope, at=task.at)
     rendered = {}
     for name, template in source.items():
+        if name == "that" and task.action == "assert":  # it evaluates one condition at a time
+            rendered[name] = template
+            continue
         try:
-            value = templar.render(template, scope, at=at)
+            value = templar.render(template, scope, at=task.at)
         except TemplateError as error:
             message = f"Error while resolving value for '{name}': {error.message}"
             raise TemplateError(message, at=error.at, hint=error.hint) from None
@@ -85,6 +88,8 @@ def _sources(args: Any, spec: Spec) -> list[Any]:
 
 def _validate(task: Task, spec: Spec, arguments: dict[str, Any], play: PlayState) -> dict[str, Any]:
     """Validate arguments. Some actions, such as set_fact, accept additional names."""
+    if task.action == "assert" and arguments.get("that", "") is None:
+        arguments["that"] = ""  # The condition is empty, not missing.
     additional: dict[str, Any] = {}
     if play.run.catalog.is_open_ended(spec):
         declared = {name for param in spec.params for name in (param.name, *param.aliases)}

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from provision.runner.events import ItemFinished, Output, Retrying
+from provision.runner.events import ItemFinished, Output, Retrying, Warned
 from tests.unit.runner.harness import Project
 
 CASES: dict[str, tuple[str, list[Any]]] = {
@@ -236,3 +236,23 @@ def test_items_that_use_earlier_results_run_one_by_one(project: Project) -> None
     stop = "{{ it is defined and it.stdout | default('1') == '1' }}"
     hidden = f'  vars: {{stop: "{stop}"}}\n  when: not stop\n'
     assert ahead(project, loop + hidden)[:2] == [1, 1]
+
+
+def test_braces_around_a_condition_cause_one_warning_for_all_hosts(project: Project) -> None:
+    recorded = project.tasks("""
+        - {debug: {}, when: "{{ 2 > 1 }}"}
+        - {debug: {}, when: "{{ rule }}", vars: {rule: 2 > 1}}
+        - {assert: {that: "{{ rules }}"}, vars: {rules: ["{{ 2 > 1 }}", "{{ 3 > 1 }}"]}}
+        """)
+    assert [event.location.line for event in recorded.of(Warned) if event.deprecation] == [5, 7, 7]
+    assert len(recorded.results("a")[-1]["deprecations"]) == 1
+
+
+def test_assert_renders_no_condition_after_a_false_one(project: Project) -> None:
+    recorded = project.tasks("- assert: {that: [port is defined, '{{ port > 0 }}'], msg: no port}")
+    assert recorded.results("a")[0]["msg"] == "no port"
+
+
+def test_assert_refuses_an_empty_condition(project: Project) -> None:
+    recorded = project.tasks("- assert: '{{ dict(that=none) }}'", "a")
+    assert "Empty conditional" in recorded.results("a")[0]["msg"]
