@@ -315,7 +315,11 @@ def _run_module(
         env=message.get("env"),
         emit=emit,
     )
-    result = module.run(task)
+    if protocol.OPEN_FILES in task.env:
+        with _open_files_limit(int(task.env.pop(protocol.OPEN_FILES))):
+            result = module.run(task)
+    else:
+        result = module.run(task)
     if not isinstance(result, dict):
         raise TypeError("the module returned {} instead of a dict".format(type(result).__name__))
     if check and "mode" in task.args and (task.args.get("owner") or task.args.get("group")):
@@ -325,6 +329,21 @@ def _run_module(
         if warnings:
             result = dict(result, warnings=[*result.get("warnings", ()), *warnings])
     return {"result": result}, task.reply_blob
+
+
+@contextlib.contextmanager
+def _open_files_limit(limit: int) -> Iterator[None]:
+    """Set the soft limit of open files, at most to the hard limit, until the block ends."""
+    import resource  # few tasks need it
+
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard != resource.RLIM_INFINITY:
+        limit = min(limit, hard)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def _error(kind: str, message: str, **more: Any) -> Dict[str, Any]:

@@ -32,6 +32,8 @@ MAX_MESSAGE = 64 * 1024 * 1024
 MAX_BLOB = 2**32 - 1
 MAX_REPLY_BLOB = 512 * 1024 * 1024
 """The controller holds the content of one reply per host in memory."""
+OPEN_FILES = "PROVISION_OPEN_FILES"
+"""The entry of a request's ``env`` that sets the soft limit of open files for its module."""
 
 
 def date_as_text(value: Any) -> str:

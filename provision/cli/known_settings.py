@@ -73,6 +73,7 @@ SETTINGS = (
         ("forks", "number", "--forks"),
         ("timeout", "number", "--timeout"),
         ("task_timeout", "limit", "the default `timeout` of tasks in seconds; 0 for no limit"),
+        ("python_module_rlimit_nofile", "count", "the soft limit of open files for modules"),
         ("no_log", "flag", "the default `no_log` of tasks"),
         ("host_key_checking", "flag", "whether to refuse unknown host keys"),
         ("ask_pass", "flag", "--ask-pass"),
@@ -241,7 +242,7 @@ _OTHER_VARIABLES = """action_warnings admin_users
     lookup_url_use_gssapi lookup_url_use_netrc max_diff_size module_ignore_exts
     module_strict_utf8_response module_utils no_target_syslog null_representation
     playbook_vars_root precedence private_key private_key_passphrase
-    python_module_rlimit_nofile retry_files_enabled run_vars_plugins scp_executable scp_extra_args
+    retry_files_enabled run_vars_plugins scp_executable scp_extra_args
     selinux_special_fs sftp_executable sftp_extra_args shell_allow_world_readable_temp
     show_per_host_start ssh_executable ssh_host_key_checking ssh_password_mechanism ssh_retries
     ssh_timeout ssh_verbosity sshpass_prompt strategy_plugins string_type_filters su su_exe su_flags

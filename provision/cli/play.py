@@ -306,6 +306,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         forks=values["forks"] or 50,
         timeout=values["timeout"],
         task_timeout=configured.get("task_timeout"),
+        open_files_limit=configured.get("python_module_rlimit_nofile", 0),
         trace=configured.get("debug", False) or verbosity > 2,
         no_log=configured.get("no_log", False),
         roles_path=configured.roles_path,

@@ -36,6 +36,7 @@ class RunOptions:
         become_password: The password for sudo or su. It is sent over stdin.
         timeout: How long a connection may take, in seconds.
         task_timeout: How long a task without ``timeout`` may take on a host, in seconds.
+        open_files_limit: The soft limit of open files for modules. 0 keeps that of the node.
         no_log: Hide the results of tasks without ``no_log``.
         verbosity: The number of ``-v`` options.
         trace: Publish each call of a module, and the start of handlers at the end of a section.
@@ -82,6 +83,7 @@ class RunOptions:
     become_password: str | None = field(default=None, repr=False)
     timeout: float | None = None
     task_timeout: float | None = None
+    open_files_limit: int = 0
     no_log: bool = False
     verbosity: int = 0
     trace: bool = False

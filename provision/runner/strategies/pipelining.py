@@ -32,6 +32,7 @@ from provision.runner.outcome import Outcome
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.task.executor import TaskExecutor
+from provision.runner.task.preparation import OPEN_FILES_VARIABLE
 from provision.templating import Scope, is_template
 from provision.templating.names import names_in, names_used
 from provision.transport.session import Request, Session, chains
@@ -50,6 +51,8 @@ _CHANGING = frozenset(
     {"hostvars", "vars", "ansible_play_hosts", "ansible_play_batch", "play_hosts"}
 )
 """Variables that other hosts change."""
+_IMPLICIT = resolver.NAMES | {OPEN_FILES_VARIABLE}
+"""Variables that affect a task even if it does not name them."""
 _UNSET = ("any_errors_fatal", "run_once", "throttle", "delegate_to")
 """Keywords that a task sent early must not have."""
 _CONSTANT = ("check_mode", "diff", "no_log", "timeout")
@@ -174,7 +177,7 @@ class Pipeline:
             values = [task.args, settings.environment, settings.module_defaults]
             self._names[task.id] = names_used([*values, settings.become_user], settings.when)
         _check_names(self._names[task.id], executor.scope, pending)
-        connection = names_used(layers.among(resolver.NAMES))
+        connection = names_used(layers.among(_IMPLICIT))
         _check_names(connection, executor.scope, pending)
 
     def _decides_on_next(self, executor: TaskExecutor) -> bool:

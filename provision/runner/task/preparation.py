@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from provision.agent.protocol import OPEN_FILES
 from provision.agent.spec import Spec
 from provision.errors import PlaybookError, TaskFailed, TemplateError
 from provision.playbook.foreign import ForeignSpec
@@ -22,10 +23,11 @@ from provision.runner.play.state import PlayState
 from provision.runner.task import conditions
 from provision.runner.task.arguments import environment_of, prepare_arguments
 from provision.runner.task.delegation import Delegate, connection_variables, find_delegate
-from provision.templating import Scope
+from provision.templating import OMIT, Scope
 
 MAX_TIMEOUT = 100_000_000
 """Seconds. Timers cannot be set for much longer."""
+OPEN_FILES_VARIABLE = "ansible_python_module_rlimit_nofile"
 
 
 class TaskPreparation:
@@ -116,6 +118,8 @@ class TaskPreparation:
             context.env = environment_of(
                 settings, scope, self._templar, warn, skip_facts=gathers_facts
             )
+        if (limit := self._open_files_limit(scope)) > 0:
+            context.env = {**context.env, OPEN_FILES: str(limit)}
         if task.async_ is not None:
             context.timeout = self.number("async", task.async_, 0.0, scope) or None
         elif settings.timeout is not None:
@@ -165,6 +169,13 @@ class TaskPreparation:
                 at=self.task.at,
             )
         return limit or None
+
+    def _open_files_limit(self, scope: Scope) -> int:
+        """Return the module's soft limit of open files, or 0 to keep that of the node."""
+        default = self._run.options.open_files_limit
+        if OPEN_FILES_VARIABLE not in self.layers or (value := scope[OPEN_FILES_VARIABLE]) is OMIT:
+            return default
+        return int(self.number(OPEN_FILES_VARIABLE, value, default, scope))
 
     def read_no_log(self, scope: Scope) -> None:
         """Read ``no_log``. If that fails, everything stays hidden. Raises TemplateError."""

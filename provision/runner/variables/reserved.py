@@ -23,6 +23,7 @@ _FAMILIES = re.compile(
         | ssh_(?!host_key_).*
         | su | sudo | ssh | shell | executable | pipelining | async_dir | remote_tmp | rsync_path
         | module_compression | common_remote_group | facts_modules | network_os
+        | python_module_rlimit_nofile
         # variables of the run, its hosts and the task
         | (?:play|playbook|role|parent_role|dependent_role|inventory|controller|loop|failed)_.*
         | facts | delegated_vars | search_path | config_file | managed | limit | loop | index_var
