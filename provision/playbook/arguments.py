@@ -118,6 +118,18 @@ def merge_arguments(args: Any, keyword: Any, at: Location) -> Any:
     return merged
 
 
+def refuse_internal_names(spec: Spec, args: Any, at: Location) -> None:
+    """Raise PlaybookError for an argument that would pass for a setting of the runner."""
+    for name in args if isinstance(args, dict) else ():
+        if isinstance(name, str) and name.startswith("_ansible_") and spec.name not in _COMMANDS:
+            raise PlaybookError(
+                "The prefix '_ansible_' is reserved for internal use only. "
+                f"{spec.name} cannot have the parameter '{name}'",
+                at=location_of(name) or at,
+                hint="rename or remove the parameter",
+            )
+
+
 def validate_arguments(
     spec: Spec, args: Any, defaults: Sequence[Any], catalog: Catalog, at: Location
 ) -> None:

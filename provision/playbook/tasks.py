@@ -10,7 +10,7 @@ from provision.errors import Location, PlaybookError, did_you_mean
 from provision.located import LocatedDict, location_of
 from provision.playbook import values
 from provision.playbook.actions import Action, check_can_run, find_action
-from provision.playbook.arguments import merge_arguments, validate_arguments
+from provision.playbook.arguments import merge_arguments, refuse_internal_names, validate_arguments
 from provision.playbook.catalog import IMPORTS, INCLUDES
 from provision.playbook.context import LoadState, TaskListContext
 from provision.playbook.expressions import (
@@ -199,6 +199,7 @@ def _read_task(
     if action_name in INCLUDES:
         check_include_keywords(action_name, data, at)
         apply, args = read_apply(args, own, context.settings, state, action.at)
+    refuse_internal_names(action.spec, action.args, action.at)
     defaults = module_defaults_for(action_name, settings, state.catalog)
     with state.errors.defer():
         check_templates(action_name, args, action.at)

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from provision.errors import DataError
+from provision.errors import DataError, PlaybookError
 from provision.inventory import Vault
 from provision.runner.actions.copy import WINDOW
 from provision.runner.files.contents import INLINE
@@ -385,3 +385,8 @@ def test_an_error_in_vars_files_ends_a_play_without_tasks(project: Project) -> N
     project.write("v.yml", "{ }}")
     with pytest.raises(DataError, match="YAML parsing failed"):
         project.play("[{hosts: a, gather_facts: false, vars_files: [v.yml]}]")
+
+
+def test_parameters_cannot_have_internal_names(project: Project) -> None:
+    with pytest.raises(PlaybookError, match="reserved for internal use"):
+        project.tasks("- set_fact: {_ansible_no_log: false}")
