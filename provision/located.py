@@ -83,6 +83,12 @@ class DecryptedText(LocatedStr):
     __slots__ = ()
 
 
+class Ciphertext(LocatedStr):
+    """Text that a template has encrypted to write it as ``!vault``. It is never decrypted."""
+
+    __slots__ = ()
+
+
 class LocatedDict(dict[Any, Any]):
     """A mapping with its location and the locations of its keys."""
 

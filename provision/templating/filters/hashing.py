@@ -8,6 +8,7 @@ from typing import Any
 
 from provision.errors import DataError, TemplateError
 from provision.inventory.vault import Vault, is_encrypted
+from provision.located import Ciphertext
 from provision.templating.crypt import hash_password
 from provision.templating.undefined import Undecryptable, Undefined, takes_undefined
 
@@ -71,10 +72,15 @@ def vault(
     secret: str,
     salt: str | int | None = None,
     vault_id: str = "filter_default",
+    wrap_object: bool = False,
     **_: Any,
 ) -> str:
-    """Encrypt text with a password in the format of Ansible Vault."""
-    return Vault({vault_id: secret}).encrypt(str(data), salt=str(salt).encode() if salt else None)
+    """Encrypt text with a password in the format of Ansible Vault.
+
+    With ``wrap_object``, ``to_yaml`` writes the result as a ``!vault`` value.
+    """
+    text = Vault({vault_id: secret}).encrypt(str(data), salt=str(salt).encode() if salt else None)
+    return Ciphertext(text, unsafe=True) if wrap_object else text
 
 
 @takes_undefined

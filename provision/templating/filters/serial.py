@@ -12,7 +12,7 @@ from typing import Any
 import yaml
 
 from provision.errors import DataError, TemplateError
-from provision.located import parse_yaml, plain_documents
+from provision.located import Ciphertext, parse_yaml, plain_documents
 from provision.templating.lazy import finalize
 
 
@@ -75,6 +75,7 @@ class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[mi
 
 
 _Dumper.add_multi_representer(str, lambda d, v: d.represent_str(str(v)))
+_Dumper.add_representer(Ciphertext, lambda d, v: d.represent_scalar("!vault", str(v), style="|"))
 
 
 def to_yaml(value: Any, default_flow_style: bool | None = None, **options: Any) -> str:

@@ -390,3 +390,17 @@ def test_an_error_in_vars_files_ends_a_play_without_tasks(project: Project) -> N
 def test_parameters_cannot_have_internal_names(project: Project) -> None:
     with pytest.raises(PlaybookError, match="reserved for internal use"):
         project.tasks("- set_fact: {_ansible_no_log: false}")
+
+
+def test_the_vault_filter_can_write_an_encrypted_variable(project: Project) -> None:
+    recorded = project.tasks(
+        """
+        - set_fact: {token: "{{ 'hush' | vault('key', wrap_object=true) }}"}
+        - debug: {msg: "{{ {'token': token} | to_nice_yaml }}"}
+        - debug: {msg: "{{ token | unvault('key') }}"}
+        """,
+        "a",
+    )
+    document, decrypted = recorded.messages("a")
+    assert document.startswith("token: !vault |") and "hush" not in document
+    assert decrypted == "hush"
