@@ -156,7 +156,10 @@ class _LookupTexts(NodeTransformer):
 
     def visit_Call(self, node: nodes.Call) -> nodes.Node:  # noqa: N802 - the name that Jinja calls
         if isinstance(node.node, nodes.Name) and node.node.name in ("lookup", "query", "q"):
-            return _Embedded(self.environment).generic_visit(node)
+            name = node.args[:1]  # Ansible does not render the lookup's name.
+            _Embedded(self.environment).generic_visit(node)
+            node.args[:1] = name
+            return node
         return self.generic_visit(node)
 
 

@@ -25,8 +25,10 @@ from typing import Any
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
+from provision.located import Ciphertext, is_trusted
 from provision.templating.lazy import finalize
 from provision.templating.scope import Scope
+from provision.templating.undefined import Undefined
 
 Function = Callable[..., Any]
 _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
@@ -79,7 +81,7 @@ class Plugins:
             return None
         except Exception as error:  # noqa: BLE001 - for example, the collection removed the plugin
             raise TemplateError(str(error)) from None
-        return plugin and _on_plain_data(kind, plugin.j2_function)
+        return plugin and _adapt(kind, plugin.j2_function, _marked)
 
     def lookup(self, name: str) -> Function | None:
         """Return a function that runs a lookup from the user's folders or a collection, or None.
@@ -98,6 +100,13 @@ class Plugins:
         with _lock:
             plugin = loader.find_plugin_with_context(name)
         return functools.partial(_run_lookup, loader, name) if plugin.resolved else None
+
+    def accepts_undefined(self, name: str) -> bool:
+        """Return whether a lookup plugin handles undefined terms itself."""
+        loader = self.loader("lookup")
+        with _lock:
+            plugin = loader and loader.get(name, class_only=True)
+        return getattr(plugin, "accept_args_markers", False) is True
 
     def has_local_lookup(self, name: str) -> bool:
         """Return whether the user's folders contain a lookup, which replaces provision's own."""
@@ -177,7 +186,7 @@ def _functions(kind: str, file: Path) -> dict[str, Function]:
         logging.getLogger(__name__).warning("[WARNING]: %s is not used: %s%s", file, error, hint)
         return {}
     return {
-        name: _on_plain_data(kind, function)
+        name: _adapt(kind, function, _plain)
         for name, function in plugins.items()
         if "." not in name
     }
@@ -197,14 +206,14 @@ def _module(kind: str, file: Path) -> ModuleType:
     return module
 
 
-def _on_plain_data(kind: str, function: Function) -> Function:
-    """Wrap a filter or test so that it receives only data of built-in types."""
+def _adapt(kind: str, function: Function, convert: Function) -> Function:
+    """Wrap a filter or test so that it receives converted arguments and returns plain data."""
     # Jinja passes the context or the environment as the first argument to functions that ask for
     # it.
     own = 1 if hasattr(function, "jinja_pass_arg") else 0
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        result = without_marks(function(*args[:own], *_plain(args[own:]), **_plain(kwargs)))
+        result = without_marks(function(*args[:own], *convert(args[own:]), **convert(kwargs)))
         return bool(result) if kind == "test" else result
 
     call.__dict__.update(getattr(function, "__dict__", {}))
@@ -218,6 +227,7 @@ def _run_lookup(
     files.set_basedir(str(scope.search[0] if scope.search else Path.cwd()))
     templating: Any = import_module("ansible.template")
     config: Any = import_module("ansible.constants").config
+    undefined_results: dict[int, Undefined] = {}
 
     def run() -> Any:
         with _lock:
@@ -225,7 +235,20 @@ def _run_lookup(
             names = config.get_plugin_vars("lookup", plugin._load_name)
         if fact := option_from_facts(names, scope):
             raise TemplateError(f"the host has sent a fact with the name of its option '{fact}'")
-        return plugin.run(_plain(terms), variables=Variables(scope), **_plain(options))
+        if not any(isinstance(term, Undefined) for term in terms):
+            return plugin.run(_plain(terms), variables=Variables(scope), **_plain(options))
+        marker = import_module("ansible._internal._templating._jinja_common").UndefinedMarker
+        arguments = [
+            marker(hint=term._undefined_message) if isinstance(term, Undefined) else _plain(term)
+            for term in terms
+        ]
+        originals = dict(zip(map(id, arguments), terms, strict=True))
+        values = list(plugin.run(arguments, variables=Variables(scope), **_plain(options)))
+        # ansible-core would fail on a returned marker, even if the template never uses it.
+        for index, value in enumerate(values):
+            if isinstance(value, marker) and id(value) in originals:
+                undefined_results[index], values[index] = originals[id(value)], None
+        return values
 
     # Some lookups only work while ansible-core evaluates a template.
     templar = templating.Templar(files, {"run": run})
@@ -235,7 +258,9 @@ def _run_lookup(
         raise TemplateError(
             f"The lookup plugin '{name}' failed: {error.__cause__ or error}"
         ) from None
-    return list(without_marks(results))
+    return [
+        undefined_results.get(index, result) for index, result in enumerate(without_marks(results))
+    ]
 
 
 def option_from_facts(names: Iterable[str], variables: Mapping[str, Any]) -> str | None:
@@ -285,6 +310,25 @@ class Variables(Mapping[str, Any]):
 def _plain(value: Any) -> Any:
     """Return data of built-in types, without the marks that make text a template."""
     return without_marks(finalize(value))
+
+
+def _marked(value: Any) -> Any:
+    """Return plain data with ansible-core's marks on encrypted text and on the user's own text.
+
+    Plugins can evaluate the user's text as an expression. Text from nodes gets no such mark.
+    """
+    tags = import_module("ansible._internal._datatag._tags")
+
+    def mark(part: Any) -> Any:
+        if isinstance(part, Ciphertext):
+            return tags.VaultedValue(ciphertext=str(part)).tag(str(part))
+        if is_trusted(part):
+            return tags.TrustedAsTemplate().tag(str(part))
+        if isinstance(part, dict):
+            return {without_marks(key): mark(item) for key, item in part.items()}
+        return [mark(item) for item in part] if isinstance(part, list) else without_marks(part)
+
+    return mark(finalize(value))
 
 
 def without_marks(value: Any) -> Any:

@@ -65,3 +65,45 @@ def test_a_vars_plugin_reads_encrypted_templates_once_per_group(tmp_path: Path) 
     result = play(tmp_path, "[assert: {that: total == 2}]", *options)
     assert result.returncode == 0, result.stdout + result.stderr
     assert result.stdout.count("asked for all") == 1
+
+
+EVALUATING_FILTER = """
+from ansible.template import Templar
+
+class FilterModule:
+    def filters(self):
+        return {"evaluate": lambda text: Templar().evaluate_expression(text)}
+"""
+
+REVERSING_LOOKUP = """
+from ansible.plugins.lookup import LookupBase
+
+class LookupModule(LookupBase):
+    accept_args_markers = True
+
+    def run(self, terms, **options):
+        return terms[::-1]
+"""
+
+
+def test_plugins_can_evaluate_text_of_the_user_but_not_of_a_node(tmp_path: Path) -> None:
+    folder = tmp_path / "collections/ansible_collections/my/tools/plugins/filter"
+    folder.mkdir(parents=True)
+    (folder / "evaluate.py").write_text(EVALUATING_FILTER)
+    tasks = """
+    - {assert: {that: "sum | my.tools.evaluate == 5"}, vars: {sum: 2 + 3}}
+    - {command: echo 2 + 3, register: echo}
+    - debug: {msg: "{{ echo.stdout | my.tools.evaluate }}"}
+    """
+    result = play(tmp_path, tasks, "-i", "one,")
+    assert "ok=2" in result.stdout and "untrusted" in result.stdout, result.stdout + result.stderr
+
+
+def test_a_lookup_can_accept_undefined_terms(tmp_path: Path) -> None:
+    (tmp_path / "lookup_plugins").mkdir()
+    (tmp_path / "lookup_plugins" / "reverse.py").write_text(REVERSING_LOOKUP)
+    tasks = """
+    - assert: {that: "query('reverse', absent, 1) | map('default', 2) | list == [1, 2]"}
+    """
+    result = play(tmp_path, tasks, "-i", "one,")
+    assert result.returncode == 0, result.stdout + result.stderr

@@ -49,12 +49,16 @@ def undefined_argument(
     name: str, terms: Sequence[Any], options: Mapping[str, Any]
 ) -> Undefined | None:
     """Return the first undefined argument, unless the lookup accepts undefined arguments."""
-    if name.rpartition(".")[2] in ("first_found", "env"):
+    short = name.rpartition(".")[2]
+    if short in ("first_found", "env"):
         return None
-    return next(
+    undefined = next(
         (argument for argument in (*terms, *options.values()) if isinstance(argument, Undefined)),
         None,
     )
+    if undefined is not None and short not in LOOKUPS and PLUGINS.accepts_undefined(name):
+        return None
+    return undefined
 
 
 def look_up(
