@@ -119,7 +119,10 @@ def _requested_keys(task: ModuleTask, name: str) -> List[_Entry]:
                 "AAAA...': host, key type and key"
             )
         if not _names(entry, name):
-            raise ModuleFailed(f"the key belongs to {entry.hosts}, not to {name}")
+            raise ModuleFailed(
+                "Host parameter does not match hashed host field in supplied key",
+                hint=f"correct name or key: the key belongs to {entry.hosts}, not to {name}",
+            )
     if text and not entries:
         raise ModuleFailed("key does not contain a key")
     return entries

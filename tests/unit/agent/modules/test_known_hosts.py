@@ -54,4 +54,4 @@ def test_host_names_can_be_hashed(call: Any, tmp_path: Path) -> None:
 def test_invalid_keys_are_refused(call: Any, tmp_path: Path, key: str, error: str) -> None:
     path = tmp_path / "kh"
     result = call("known_hosts", path=str(path), name="host", key=key)
-    assert error in result["msg"] and not path.exists()
+    assert error in result.get("hint", result["msg"]) and not path.exists()
