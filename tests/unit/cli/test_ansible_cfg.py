@@ -222,5 +222,5 @@ def test_a_duplicate_key_is_a_warning_by_default(
     assert run(["play", "site.yml", "-i", "localhost,", *options]) == exit_code
     output = capsys.readouterr()
     assert ('"x": "last"' in output.out) == (exit_code == 0)
-    messages = output.err.count("site.yml:5:5: Found duplicate mapping key 'x'")
-    assert messages == (0 if setting == "ignore" else 1)
+    messages = output.err.count("Found duplicate mapping key 'x'")
+    assert messages == output.err.count("site.yml:5:5") == (0 if setting == "ignore" else 1)

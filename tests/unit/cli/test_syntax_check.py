@@ -113,5 +113,5 @@ def test_strict_refuses_a_playbook_with_any_mistake(capfd: pytest.CaptureFixture
     _write({"site.yml": _NEVER_REACHED})
     assert run(["play", "--strict", "site.yml"]) == 4
     printed = "".join(capfd.readouterr())
-    assert "site.yml:4:30: Unsupported parameters for (command) module: warn" in printed
+    assert "Unsupported parameters for (command) module: warn\nOrigin: site.yml:4:30" in printed
     assert "PLAY [" not in printed
