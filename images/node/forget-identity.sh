@@ -3,14 +3,13 @@
 # This script runs inside the node before provision/machines/baked_image.py saves the image.
 set -eu
 
-# Docker must not start before the install playbook has written the node's own certificate.
-systemctl stop docker.socket docker.service containerd.service
-systemctl disable --quiet docker.socket docker.service
-
 # systemd does not use this SysV script, but `systemctl enable docker` would reload systemd three
 # times because of it.
-rm -f /etc/init.d/docker
-update-rc.d docker remove
+rm -f /etc/init.d/docker /etc/rc?.d/[SK]??docker
+
+# Docker must not start before the install playbook has written the node's own certificate.
+systemctl stop docker.socket docker.service containerd.service
+systemctl disable --quiet --no-reload docker.socket docker.service
 
 # Keys, certificates and authorized SSH keys.
 rm -rf /etc/docker/tls /etc/docker/key.json /root/.docker /root/.ssh

@@ -40,6 +40,11 @@ MaxStartups 100:30:200
 MaxSessions 100
 CONF
 
+# Docker 20.10 starts a dozen copies of itself for a container's networks, and each spends a third
+# of its time collecting garbage. Containers do not inherit the variable.
+mkdir -p /usr/lib/systemd/system/docker.service.d
+printf '[Service]\nEnvironment=GOGC=400\n' > /usr/lib/systemd/system/docker.service.d/provision.conf
+
 # Skip fsync for unpacked files, because a node that lost data can be replaced.
 echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/provision
 cat > /etc/apt/apt.conf.d/90provision <<'CONF'

@@ -21,6 +21,18 @@ from provision.machines.proxies import apt_options, with_proxies
 Result = TypeVar("Result")
 
 _CHUNK = 1 << 18
+_SHARED_MEMORY = "/dev/shm"  # nosec B108 # mmdebstrap creates a private folder there
+_SPARE_BYTES = 2 << 30
+
+# Debian 12 would install all of Perl only to move these folders to /usr.
+_MERGE_USR = """
+cd "$1"
+for folder in bin sbin lib lib64; do mkdir -p usr/$folder; ln -s usr/$folder $folder; done
+printf 'Package: usrmerge\\nPin: version *\\nPin-Priority: -1\\n' > etc/apt/preferences.d/usrmerge
+"""
+
+# The SSH server would create an RSA key, which is slow, and which setup.sh removes anyway.
+_SKIP_HOST_KEY = 'mkdir -p "$1/etc/ssh" && touch "$1/etc/ssh/ssh_host_rsa_key"'
 
 
 def packages(recipe: Path) -> list[str]:
@@ -38,11 +50,14 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
         "--format=tar",
         "--dpkgopt=force-unsafe-io",  # the files are temporary, so they need no fsync
         f"--include={','.join(packages(recipe))}",
+        f"--essential-hook={_SKIP_HOST_KEY}",
         f"--customize-hook=copy-in {shlex.quote(str(init))} /usr/local/sbin",
         # The text instead of the file: without root, the hook's user may not be able to read it.
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(setup.read_text(encoding="utf-8"))}',
         *(f"--aptopt={option}" for option in apt_options()),
     ]
+    if release == "bookworm":
+        command.append(f"--setup-hook={_MERGE_USR}")
     if mirror.keyring:
         command.append(f"--keyring={mirror.keyring}")
     return [*command, release, "-", *mirror.lines]
@@ -83,7 +98,7 @@ def build_root(
         in_own_group(mmdebstrap_command(release, recipe, mirror)),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
-        env=with_proxies(),
+        env={**_scratch_in_memory(), **with_proxies()},
         cwd="/",  # without root, mmdebstrap's user may not be able to enter the current folder
         process_group=0,  # if it fails, mmdebstrap sends signals to its whole process group
     ) as process:
@@ -112,6 +127,16 @@ def build_root(
         raise refusal
     assert result is not None
     return result
+
+
+def _scratch_in_memory() -> dict[str, str]:
+    """Return the variable that puts mmdebstrap's 10,000 temporary files into memory, if it fits."""
+    try:
+        status = os.statvfs(_SHARED_MEMORY)
+    except OSError:
+        return {}
+    fits = status.f_bavail * status.f_frsize >= _SPARE_BYTES
+    return {"TMPDIR": _SHARED_MEMORY} if fits and not status.f_flag & os.ST_NOEXEC else {}
 
 
 def _report_steps(stream: IO[bytes], tail: deque[str], say: Progress) -> None:
