@@ -126,6 +126,7 @@ class AgentNodes:
             if more_sessions
             else {}
         )
+        self._latest: dict[tuple[str, str], tuple[float, dict[str, Any]]] = {}
 
     def run(self, node: str, command: str, stdin: str = "") -> Answer:
         arguments = {
@@ -168,7 +169,8 @@ class AgentNodes:
             "use_netrc": False,
         }
         try:
-            result = self._call(node, "uri", arguments, request.timeout + 5.0)
+            shared = request.method == "GET"
+            result = self._call(node, "uri", arguments, request.timeout + 5.0, shared=shared)
         except Unreachable as error:
             return HttpResponse(0, error=error.message, unreachable=True)
         status = result.get("status")
@@ -177,21 +179,40 @@ class AgentNodes:
         return HttpResponse(0, error=_reason(str(result.get("msg", ""))))
 
     def _call(
-        self, node: str, module: str, arguments: Mapping[str, Any], timeout: float
+        self,
+        node: str,
+        module: str,
+        arguments: Mapping[str, Any],
+        timeout: float,
+        *,
+        shared: bool = False,
     ) -> dict[str, Any]:
-        """Run a module on a node and return its result. Raises Unreachable."""
+        """Run a module on a node and return its result. Raises Unreachable.
+
+        Parameters:
+            shared: accept the result of an identical call that began while this one waited for
+                the session. Parallel checks often ask the same question.
+        """
+        asked_at, key = time.monotonic(), (node, repr(arguments))
         lender = self._lenders.get(node)
         with lender.borrowed() if lender else nullcontext(self._sessions) as sessions:
             if reason := self._unreachable.reason(node):
                 raise Unreachable(reason, host=node)
+            began, result = self._latest.get(key, (asked_at, {}))
+            if began > asked_at:
+                return result
             try:
                 session = sessions.get(self._targets[node], Become())
                 if lender:
                     lender.connected()
-                return session.call(Request(module, arguments, timeout=timeout)).result
+                began = time.monotonic()
+                result = session.call(Request(module, arguments, timeout=timeout)).result
             except (Unreachable, TaskFailed) as error:  # TaskFailed: sudo is not allowed
                 self._unreachable.note(node, error.message)
                 raise Unreachable(error.message, host=node) from None
+            if shared:
+                self._latest[key] = (began, result)
+            return result
 
 
 def _reason(message: str) -> str:

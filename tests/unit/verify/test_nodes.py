@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -92,3 +94,26 @@ def test_a_busy_session_does_not_hold_up_other_questions() -> None:
     answered.set()
     thread.join()
     assert slow[0].stdout == "slow"
+
+
+@pytest.mark.parametrize("method", ["GET", "PUT"])
+def test_only_reads_share_a_response_and_never_an_outdated_one(method: str) -> None:
+    calls: list[Request] = []
+
+    class CountingSessions(FakeSessions):
+        def call(self, request: Request) -> Reply:
+            calls.append(request)
+            number = len(calls)
+            time.sleep(0.05)
+            return Reply({"status": 200, "content": number})
+
+    sessions: Any = CountingSessions({})
+    nodes = AgentNodes({"n1": Target("n1")}, sessions, more_sessions=lambda: sessions)
+
+    def is_current(_: int) -> bool:
+        earlier_calls = len(calls)
+        return int(nodes.request("n1", HttpRequest("http://a/", method)).body) > earlier_calls
+
+    with ThreadPoolExecutor(8) as pool:
+        assert all(pool.map(is_current, range(16)))
+    assert (len(calls) == 16) == (method == "PUT")
