@@ -26,7 +26,7 @@ PREFIX = "provision/drill/"
 START = 60.0
 """Seconds to wait for the first acknowledged writes."""
 
-PAUSE = 0.02
+PAUSE = 0.1
 """Seconds between two writes."""
 
 # The program ends when nothing reads its output anymore.
@@ -65,7 +65,7 @@ class Writers:
         run.wait(
             "writes are acknowledged",
             START,
-            lambda: all(writer.acknowledged > 20 for writer in self.by_node.values()),
+            lambda: all(writer.acknowledged > 5 for writer in self.by_node.values()),
         )
         run.note(f"writes are acknowledged on {_names(nodes)}")
 
