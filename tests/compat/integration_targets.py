@@ -20,7 +20,6 @@ import re
 import shlex
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 from collections.abc import Iterable
@@ -128,8 +127,8 @@ def _download(folder: Path) -> Path:
     pip = [str(ansible_venv.program("python")), "-m", "pip", "--quiet", "download", "--no-deps"]
     package = ["--no-binary", "ansible-core", f"ansible-core=={version}"]
     subprocess.run([*pip, *package, "--dest", str(folder)], check=True)
-    with tarfile.open(next(folder.glob("*.tar.gz"))) as archive:
-        archive.extractall(folder, filter="data")
+    (archive,) = folder.glob("*.tar.gz")
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=folder, check=True)
     return next(folder.glob("*/test"))
 
 

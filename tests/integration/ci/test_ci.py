@@ -79,7 +79,7 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     tools = {"UV_TOOL_DIR": str(folder / "tools"), "UV_TOOL_BIN_DIR": str(folder / "bin")}
     install = [*uv, "tool", "install", "--quiet", "--python", sys.executable, str(archive)]
     subprocess.run(install, env={**os.environ, **tools}, check=True)
-    shutil.unpack_archive(archive, folder, filter="data")
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=folder, check=True)
     source = folder / archive.name.removesuffix(".tar.gz")
     git = ["git", "-C", str(source), "-c", "user.name=test", "-c", "user.email=test@example.com"]
     subprocess.run([*git, "init", "--quiet"], check=True)

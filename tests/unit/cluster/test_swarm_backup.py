@@ -78,11 +78,12 @@ def test_a_backup_contains_its_origin() -> None:
     assert "unlock key   none" in lines
 
 
-def test_a_backup_is_a_tar_gz_with_dockers_directory(tmp_path: Path) -> None:
+def test_a_backup_is_a_tar_gz_with_dockers_directory() -> None:
     with tarfile.open(fileobj=io.BytesIO(packed(files()))) as tar:
         assert tar.getnames()[0] == "backup.json"
-        tar.extractall(tmp_path, filter="data")
-    assert (tmp_path / "swarm" / "docker-state.json").read_bytes() == b"{}"
+        state = tar.extractfile("swarm/docker-state.json")
+        assert state is not None
+        assert state.read() == b"{}"
 
 
 def test_an_encrypted_key_means_that_autolock_is_on() -> None:
