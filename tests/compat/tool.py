@@ -10,13 +10,14 @@ import stat
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+from tests import forked
 from tests.compat import ansible_venv
 from tests.compat.case import INVENTORY, Case
 from tests.compat.node import Node
@@ -34,6 +35,9 @@ _VARYING = (
 )
 _UNWANTED = ("ANSIBLE_", "PROVISION_", "PYTEST_", "COVERAGE_")
 
+Completed = subprocess.CompletedProcess[str]
+Tool = Callable[[list[str], Path, dict[str, str]], Completed]
+
 
 def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[dict[str, Any], str]:
     """Run a case with ansible-playbook; return the outcome and the output."""
@@ -48,7 +52,7 @@ def run_ansible(case: Case, scratch: Path, node: Node | None = None) -> tuple[di
         "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=5s",
         "PATH": f"{program.parent}:{os.environ['PATH']}",
     }
-    return _run(case, scratch, node, [str(program)], environment)
+    return _run(case, scratch, node, _ansible_playbook, environment)
 
 
 def run_provision(
@@ -59,11 +63,29 @@ def run_provision(
     if case.ansible:
         programs = ansible_venv.program("ansible-playbook").parent
         environment["PATH"] = f"{os.environ['PATH']}:{programs}"
-    return _run(case, scratch, node, [str(PROVISION), "play"], environment)
+    return _run(case, scratch, node, _provision_play, environment)
+
+
+def _ansible_playbook(arguments: list[str], folder: Path, env: dict[str, str]) -> Completed:
+    return subprocess.run(
+        [ansible_venv.program("ansible-playbook"), *arguments],
+        cwd=folder,
+        env=env,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=LIMIT,
+        umask=0o022,
+    )
+
+
+def _provision_play(arguments: list[str], folder: Path, env: dict[str, str]) -> Completed:
+    return forked.run(["play", *arguments], cwd=folder, env=env, timeout=LIMIT, merge_output=True)
 
 
 def _run(
-    case: Case, scratch: Path, node: Node | None, command: list[str], variables: dict[str, str]
+    case: Case, scratch: Path, node: Node | None, tool: Tool, variables: dict[str, str]
 ) -> tuple[dict[str, Any], str]:
     project, work = scratch / "project", scratch / "work"
     work.mkdir(parents=True)
@@ -85,19 +107,9 @@ def _run(
         node.folder(work) if node else nullcontext(),
     ):
         for options in case.runs:
-            result = subprocess.run(
-                [*command, case.path.name]
-                + ([] if "-i" in options else ["-i", inventory])
-                + ["-e", f"work={work}", *(["-e", f"port={port}"] if port else []), *options],
-                cwd=project,
-                env=environment,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT,
-                text=True,
-                timeout=LIMIT,
-                umask=0o022,
-            )
+            arguments = [case.path.name, *([] if "-i" in options else ["-i", inventory])]
+            arguments += ["-e", f"work={work}", *(["-e", f"port={port}"] if port else []), *options]
+            result = tool(arguments, project, environment)
             output += result.stdout
             runs.append({"exit": result.returncode, "recap": _recap_counts(result.stdout)})
             if case.output:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import sys
 from collections.abc import Mapping
 from pathlib import Path
+
+from tests import forked
 
 SSH = ("ssh", "-o", "KexAlgorithms=curve25519-sha256")
 """The OpenSSH client. Its default key exchange takes six times as much CPU time."""
@@ -28,15 +29,8 @@ def provision(
     """
     # where the command stores its clusters
     (folder / ".provision").mkdir(mode=0o700, exist_ok=True)
-    result = subprocess.run(
-        [sys.executable, "-m", "provision", *arguments],
-        cwd=folder,
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        stdin=subprocess.DEVNULL,
-        env={**os.environ, "NO_COLOR": "1", **(env or {})},
-    )
+    environment = {**os.environ, "NO_COLOR": "1", **(env or {})}
+    result = forked.run(arguments, cwd=folder, env=environment, timeout=timeout)
     if expect is not None:
         assert result.returncode == expect, (
             f"provision {' '.join(arguments)}: exit code {result.returncode}, not {expect}\n"

@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING
 from provision.cluster.cluster import Cluster
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView
-from tests.integration.command_line import SSH
+from tests.integration.command_line import SSH, provision
 
 if TYPE_CHECKING:
     from tests.soak.model import Kill
@@ -154,15 +154,19 @@ class SoakCluster:
             SoakFailure: the command failed and ``check`` is True.
         """
         began = time.monotonic()
-        completed = subprocess.run(
-            arguments,
-            cwd=self.folder,
-            capture_output=True,
-            text=True,
-            timeout=COMMAND_TIMEOUT,
-            stdin=subprocess.DEVNULL,
-            env=dict(os.environ, NO_COLOR="1"),
-        )
+        if arguments[: len(self.command)] == self.command:
+            words = ("--cluster", self.name, *arguments[len(self.command) :])
+            completed = provision(*words, folder=self.folder, expect=None, timeout=COMMAND_TIMEOUT)
+        else:
+            completed = subprocess.run(
+                arguments,
+                cwd=self.folder,
+                capture_output=True,
+                text=True,
+                timeout=COMMAND_TIMEOUT,
+                stdin=subprocess.DEVNULL,
+                env=dict(os.environ, NO_COLOR="1"),
+            )
         printed = completed.stdout + completed.stderr
         self._write_log(arguments, printed, began, completed.returncode)
         if check and completed.returncode:

@@ -219,9 +219,10 @@ def missing_name_server(soak: SoakCluster, node: int) -> None:
 
 
 def held_apt_lock(soak: SoakCluster, node: int) -> None:
-    """Install a package while another process holds dpkg's locks for 20 seconds."""
+    """Install a package while another process holds dpkg's locks during an outage."""
     hold = "import fcntl,time; f=open('/var/lib/dpkg/lock-frontend','w'); fcntl.lockf(f,2); "
-    _inside(soak, node, f'python3 -c "{hold}time.sleep(20)" >/dev/null 2>&1 &')
+    _inside(soak, node, "apt-get -qq update")  # Otherwise the outage could end during the download.
+    _inside(soak, node, f'python3 -c "{hold}time.sleep({OUTAGE})" >/dev/null 2>&1 &')
     _install_package(soak, node)
 
 
@@ -362,7 +363,7 @@ def state_of_an_older_version(soak: SoakCluster, node: int) -> None:
 
 
 def hanging_module(soak: SoakCluster, node: int) -> None:
-    _bad_module(soak, node, "hang", "import time\ntime.sleep(3600)\n")
+    _bad_module(soak, node, "hang", "import time\ntime.sleep(3600)\n", timeout=OUTAGE)
 
 
 def crashing_module(soak: SoakCluster, node: int) -> None:
@@ -483,13 +484,13 @@ def _up_command(soak: SoakCluster) -> list[str]:
     return ["up", *(word for name, value in options.items() for word in (f"--{name}", str(value)))]
 
 
-def _bad_module(soak: SoakCluster, node: int, name: str, code: str) -> None:
+def _bad_module(soak: SoakCluster, node: int, name: str, code: str, timeout: int = 20) -> None:
     """Run a module that fails. Its task has to fail, and the next task has to succeed."""
     library = soak.folder / "library"
     library.mkdir(exist_ok=True)
     (library / f"soak_{name}.py").write_text(f"#!/usr/bin/python3\n{code}")
     tasks = [
-        {f"soak_{name}": {}, "timeout": 20, "ignore_errors": True, "register": "bad"},
+        {f"soak_{name}": {}, "timeout": timeout, "ignore_errors": True, "register": "bad"},
         {"command": "true"},
         {"assert": {"that": "bad is failed"}},
     ]

@@ -1,4 +1,4 @@
-"""Run up, bootstrap and verify on three real nodes, then damage, repair, extend and remove them.
+"""Run up, bootstrap and verify on three real nodes, then extend and remove them.
 
 The tests share one cluster and depend on their order.
 """
@@ -189,48 +189,6 @@ def test_secrets_are_in_no_process_and_in_no_unexpected_file(
 def test_status_reports_a_healthy_cluster(cluster: CommandLine) -> None:
     status = cluster.wait_until_healthy()
     assert [node["swarm"] for node in status["nodes"]] == ["manager"] * 3
-
-
-def test_verify_and_status_report_stopped_services_of_a_node(cluster: CommandLine) -> None:
-    name = cluster.node(2)
-    cluster.on(2, "systemctl stop consul docker.socket docker.service")
-    try:
-        checks = cluster.verify("-k", "consul or docker", expect=2)
-        failed = {check: message for check, message in checks.items() if message}
-        service = failed[f"consul: service runs and starts at boot [{name}]"]
-        assert f"{name} does not run the service consul; run `provision bootstrap`" in service
-        assert f"{name}" in failed["consul: members"]
-        engine = failed[f"docker: engine answers [{name}]"]
-        assert f"{name} cannot ask its Docker Engine: connection refused" in engine
-        assert f"docker: engine answers [{cluster.node(1)}]" not in failed
-        status = cluster.run("status", expect=2).stdout
-        assert f"{name} gets no answer from Docker;" in status
-        assert f"{name} gets no answer from Consul;" in status
-    finally:
-        cluster.on(2, "systemctl start docker consul")
-    cluster.wait_until_verified()
-
-
-def test_bootstrap_returns_a_node_to_the_swarm_that_it_left(cluster: CommandLine) -> None:
-    name = cluster.node(3)
-    cluster.on(3, "docker swarm leave --force")
-    checks = cluster.verify("-k", "swarm", expect=2)
-    assert f"{name} is not in the swarm; run `provision bootstrap swarm`" in checks["swarm: active"]
-    cluster.run("bootstrap", "swarm")
-    assert not any(cluster.verify("-k", "swarm").values())
-
-
-def test_up_and_bootstrap_replace_a_lost_first_node(cluster: CommandLine) -> None:
-    """The swarm was created on node 1, but must not depend on it."""
-    engine = docker.from_env()
-    swarm_id = cluster.on(2, "docker info --format '{{.Swarm.Cluster.ID}}'")
-    engine.containers.get(cluster.node(1)).remove(force=True, v=True)
-    for volume in engine.volumes.list(filters={"name": cluster.node(1)}):
-        volume.remove(force=True)
-    cluster.run("up")
-    cluster.run("bootstrap")
-    assert not any(cluster.verify().values())
-    assert cluster.on(1, "docker info --format '{{.Swarm.Cluster.ID}}'") == swarm_id
 
 
 def test_up_completes_a_killed_up_that_adds_nodes(cluster: CommandLine) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.integration.cluster.conftest import CommandLine
 from tests.soak import faults
 from tests.soak.cluster import SoakCluster
 from tests.soak.kills import KEPT, leftovers, lost
@@ -30,6 +31,29 @@ BROKEN_UNTIL_REPAIRED = {
     "one node left the swarm",
 }
 """Faults that `provision status` has to report, because nothing else repairs them."""
+
+FAILED_CHECKS = {
+    "Consul stopped": {
+        "consul: service runs and starts at boot [{node}]": (
+            "{node} does not run the service consul; run `provision bootstrap`"
+        ),
+        "consul: members": "{node}",
+    },
+    "Docker Engine stopped": {
+        "docker: engine answers [{node}]": "{node} cannot ask its Docker Engine: connection refused"
+    },
+    "one node left the swarm": {
+        "swarm: active": "{node} is not in the swarm; run `provision bootstrap swarm`"
+    },
+}
+"""Checks of `provision verify` that fail after a fault, with a part of their messages."""
+
+STATUS_LINES = {
+    "Consul stopped": "gets no answer from Consul;",
+    "Docker Engine stopped": "gets no answer from Docker;",
+}
+
+LOST_MACHINE = "one machine and its data lost"
 
 UP = ("up", "--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "docker")
 
@@ -59,7 +83,26 @@ def test_suggested_commands_repair_the_cluster_after(
     monkeypatch.setattr(faults, "PAUSE", 5)
     monkeypatch.setattr(faults, "OUTAGE", 5)
     fault = faults.FAULTS[name]
-    fault.cause(cluster, 2)
+    # The swarm was created on node 1, but must not depend on it.
+    fault.cause(cluster, 1 if name == LOST_MACHINE else 2)
+    if name in FAILED_CHECKS:
+        _assert_fault_is_reported(CommandLine(cluster.folder, cluster.name), name)
     commands = recover(cluster, heals=fault.heals)
     assert commands or name not in BROKEN_UNTIL_REPAIRED
     assert not list(lost(cluster))
+
+
+def _assert_fault_is_reported(cluster: CommandLine, fault: str) -> None:
+    node = cluster.node(2)
+    (area,) = {check.partition(":")[0] for check in FAILED_CHECKS[fault]}
+    messages = cluster.verify("-k", area, expect=2)
+    for check, message in FAILED_CHECKS[fault].items():
+        assert message.format(node=node) in messages[check.format(node=node)]
+        if "{node}" in check:
+            assert not messages[check.format(node=cluster.node(1))]
+    if fault in STATUS_LINES:
+        assert f"{node} {STATUS_LINES[fault]}" in cluster.run("status", expect=2).stdout
+
+
+def test_every_check_passes_after_all_faults(cluster: SoakCluster) -> None:
+    CommandLine(cluster.folder, cluster.name).wait_until_verified()

@@ -109,7 +109,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedCluster]:
         with ThreadPoolExecutor(2) as pool:
             size = ("--driver", "docker", "--nodes", "1", "--cpus", "1")
             creations = [
-                pool.submit(shared.home.run, "up", *size, "--memory", "1024", "--no-install"),
+                pool.submit(shared.home.run, "up", *size, "--memory", "1024"),
                 pool.submit(shared.other.run, "up", *size, "--memory", "768", "--no-install"),
             ]
             for creation in creations:

@@ -16,11 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.machines.baked_image import node_images
-from provision.machines.docker.engine import Engine
-from provision.machines.docker.node_image import NodeImages
 from tests.integration.command_line import provision
-from tests.integration.conftest import print_progress
+from tests.integration.conftest import image_with_docker
 
 OVF = """\
 <?xml version="1.0"?>
@@ -63,7 +60,7 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
     programs.mkdir()
     manage = programs / "VBoxManage"
     program = Path(__file__).with_name("vboxmanage.py")
-    manage.write_text(f'#!/bin/sh\nexec "{sys.executable}" -I "{program}" "$@"\n')
+    manage.write_text(f'#!/bin/sh\nexec "{sys.executable}" -I -S "{program}" "$@"\n')
     manage.chmod(0o755)
     host = VirtualBox(
         folder,
@@ -72,7 +69,7 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
             "PATH": f"{programs}:{os.environ['PATH']}",
             "VAGRANT_HOME": str(folder / "vagrant"),
             "VBOX_USER_HOME": str(folder / "VirtualBox"),
-            "VBOX_GUEST_IMAGE": guest_image(),
+            "VBOX_GUEST_IMAGE": image_with_docker(),
         },
     )
     try:
@@ -84,13 +81,6 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
             env=host.environment,
             expect=None,
         )
-
-
-def guest_image() -> str:
-    """Return an image for the machines, preferably one that contains Docker and Consul."""
-    engine = Engine()
-    baked_images = [image.name for image in node_images(engine) if image.base]
-    return baked_images[0] if baked_images else NodeImages(engine).ensure(None, print_progress)
 
 
 @pytest.fixture(scope="module")

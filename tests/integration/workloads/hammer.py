@@ -47,7 +47,7 @@ class Hammer:
                     self.answers[text] += 1
                 else:
                     self.failures.append(f"{address}: {status} {text}")
-            self._stop.wait(0.02)
+            self._stop.wait(0.05)
 
 
 def get(

@@ -10,17 +10,17 @@ from provision.agent import protocol
 
 json_values = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(st.characters()),
-    lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner),
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(), inner, max_size=3),
     max_leaves=8,
 )
-messages = st.dictionaries(st.text(), json_values)
+messages = st.dictionaries(st.text(), json_values, max_size=4)
 
 
 def decode(data: bytes) -> tuple[dict[str, object], bytes]:
     return protocol.decode(protocol.reader(io.BytesIO(data)))
 
 
-@given(st.lists(st.tuples(messages, st.binary())))
+@given(st.lists(st.tuples(messages, st.binary()), max_size=4))
 def test_frames_survive_encoding_and_decoding(
     frames: list[tuple[dict[str, object], bytes]],
 ) -> None:

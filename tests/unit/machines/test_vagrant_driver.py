@@ -61,11 +61,13 @@ def fakes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fakes:
 def sshd(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
     """Start a server at 127.0.0.1 that sends the greeting of SSH, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as server:
-        ended = threading.Event()
 
         def greet() -> None:
-            while not ended.is_set():
-                connection, _ = server.accept()
+            while True:
+                try:
+                    connection, _ = server.accept()
+                except OSError:  # the test has ended
+                    return
                 with connection:
                     connection.sendall(b"SSH-2.0-fake\r\n")
 
@@ -73,7 +75,7 @@ def sshd(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
         monkeypatch.setattr(vagrant_module, "_SSH_TIMEOUT", 0)
         monkeypatch.setattr(vagrant_module, "NEW_MACHINE", 0.2)
         yield server.getsockname()[1]
-        ended.set()
+        server.shutdown(socket.SHUT_RDWR)
 
 
 def quiet(_machine: str, _line: str) -> None:
