@@ -6,6 +6,7 @@ import grp
 import os
 import pwd
 import shlex
+import shutil
 import subprocess
 import threading
 from collections import deque
@@ -21,11 +22,15 @@ from provision.machines.proxies import apt_options, with_proxies
 Result = TypeVar("Result")
 
 _CHUNK = 1 << 18
-_SHARED_MEMORY = "/dev/shm"  # nosec B108 # mmdebstrap creates a private folder there
-_SPARE_BYTES = 2 << 30
+_PLENTY_OF_MEMORY = 6 << 30
+
+# mmdebstrap mounts /dev/shm into its temporary folder, and could empty it after a failure if both
+# were the host's. The private file system also disappears if the build is killed.
+_MOUNT_MEMORY = 'mount -t tmpfs tmpfs /dev/shm && TMPDIR=/dev/shm exec "$@"'
 
 # Debian 12 would install all of Perl only to move these folders to /usr.
 _MERGE_USR = """
+set -e
 cd "$1"
 for folder in bin sbin lib lib64; do mkdir -p usr/$folder; ln -s usr/$folder $folder; done
 printf 'Package: usrmerge\\nPin: version *\\nPin-Priority: -1\\n' > etc/apt/preferences.d/usrmerge
@@ -58,6 +63,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
     ]
     if release == "bookworm":
         command.append(f"--setup-hook={_MERGE_USR}")
+        command.append('--customize-hook=rm "$1/etc/apt/preferences.d/usrmerge"')
     if mirror.keyring:
         command.append(f"--keyring={mirror.keyring}")
     return [*command, release, "-", *mirror.lines]
@@ -95,10 +101,10 @@ def build_root(
     result: Result | None = None
     refusal: MachineError | None = None
     with subprocess.Popen(
-        in_own_group(mmdebstrap_command(release, recipe, mirror)),
+        in_own_group(_in_memory(mmdebstrap_command(release, recipe, mirror))),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
-        env={**_scratch_in_memory(), **with_proxies()},
+        env=with_proxies(),
         cwd="/",  # without root, mmdebstrap's user may not be able to enter the current folder
         process_group=0,  # if it fails, mmdebstrap sends signals to its whole process group
     ) as process:
@@ -129,14 +135,14 @@ def build_root(
     return result
 
 
-def _scratch_in_memory() -> dict[str, str]:
-    """Return the variable that puts mmdebstrap's 10,000 temporary files into memory, if it fits."""
-    try:
-        status = os.statvfs(_SHARED_MEMORY)
-    except OSError:
-        return {}
-    fits = status.f_bavail * status.f_frsize >= _SPARE_BYTES
-    return {"TMPDIR": _SHARED_MEMORY} if fits and not status.f_flag & os.ST_NOEXEC else {}
+def _in_memory(command: list[str]) -> list[str]:
+    """Return a command that keeps its temporary files in memory, if this machine allows it."""
+    prefix = ["unshare", "--mount", "sh", "-c", _MOUNT_MEMORY, "sh"]
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    if "TMPDIR" in os.environ or memory < _PLENTY_OF_MEMORY or not shutil.which("unshare"):
+        return command
+    trial = subprocess.run([*prefix, "true"], capture_output=True, check=False)
+    return command if trial.returncode else [*prefix, *command]
 
 
 def _report_steps(stream: IO[bytes], tail: deque[str], say: Progress) -> None:
