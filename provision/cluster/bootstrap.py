@@ -19,6 +19,7 @@ from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plays import PlaybookFailed, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.swarm.autolock import wait_for_managers
+from provision.cluster.verify import build_probe_image
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Event, RunFinished, Subscriber, TaskStarted
@@ -160,6 +161,10 @@ def form_swarm(work: Work, output: PhaseOutput) -> None:
     """
     work.consul_started.wait()
     _form(work, output, "swarm", lambda failed: _save_unlock_key(work, failed=failed))
+    cluster = work.cluster
+    if work.is_new and not work.check and cluster.driver.name == "docker":
+        # `verify` needs this image, and the nodes are idle until Consul has a leader.
+        build_probe_image(cluster, cluster.view(work.sessions), work.sessions)
     output.result = f"{_roles(work, 'manager', 'worker')}, {output.changes}"
 
 

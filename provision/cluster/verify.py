@@ -62,7 +62,7 @@ def verify(
             more_sessions=lambda: opened.enter_context(SessionPool()),
         )
         thread = ThreadPoolExecutor(1, thread_name_prefix="image")
-        image = thread.submit(_build_image, cluster, view, sessions)
+        image = thread.submit(build_probe_image, cluster, view, sessions)
         # This imports pytest while the thread above connects to the nodes.
         from provision.verify.run import verify as run_suite
 
@@ -94,7 +94,7 @@ def verify(
         return verdict
 
 
-def _build_image(cluster: Cluster, view: ClusterView, sessions: Sessions) -> list[Finding]:
+def build_probe_image(cluster: Cluster, view: ClusterView, sessions: Sessions) -> list[Finding]:
     """Build the image of the overlay check on nodes that lack it. Return a finding per failure."""
     missing = without_image(view)
     if missing and not all(finding.unreachable for finding in missing):

@@ -7,23 +7,16 @@ from collections.abc import Iterator
 
 import pytest
 
-from provision.resources import resource
 from tests.integration.cluster.conftest import CommandLine
 
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
-    """Create and bootstrap the cluster, and build the image of its services."""
+    """Create and bootstrap the cluster, and remove it after the tests."""
     lab = CommandLine(tmp_path_factory.mktemp("workspace"), f"w{uuid.uuid4().hex[:6]}")
     try:
         lab.run("up", "--nodes", "4", "--cpus", "1", "--memory", "1024", "--driver", "docker")
         lab.run("bootstrap")
-        lab.run(
-            "play",
-            str(resource("playbooks", "verify.yml")),
-            "-i",
-            str(lab.state / "inventory.yml"),
-        )
         yield lab
     finally:
         if lab.state.exists():

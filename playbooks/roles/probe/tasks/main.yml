@@ -11,6 +11,8 @@
       ansible.builtin.stat:
         path: /bin/busybox
         get_checksum: false
+        get_attributes: false
+        get_mime: false
       register: probe_busybox
 
     - name: Install static busybox
