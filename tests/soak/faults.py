@@ -219,10 +219,9 @@ def missing_name_server(soak: SoakCluster, node: int) -> None:
 
 
 def held_apt_lock(soak: SoakCluster, node: int) -> None:
-    """Install a package while another process holds dpkg's locks during an outage."""
+    """Install a package while another process holds dpkg's locks for 20 seconds."""
     hold = "import fcntl,time; f=open('/var/lib/dpkg/lock-frontend','w'); fcntl.lockf(f,2); "
-    _inside(soak, node, "apt-get -qq update")  # Otherwise the outage could end during the download.
-    _inside(soak, node, f'python3 -c "{hold}time.sleep({OUTAGE})" >/dev/null 2>&1 &')
+    _inside(soak, node, f'python3 -c "{hold}time.sleep(20)" >/dev/null 2>&1 &')
     _install_package(soak, node)
 
 

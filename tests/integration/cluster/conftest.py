@@ -72,14 +72,6 @@ class CommandLine:
             for check in json.loads(report.read_text())["checks"]
         }
 
-    def wait_until_verified(self, *arguments: str) -> None:
-        """Wait until every check passes, after a test has started services by hand."""
-        deadline = time.monotonic() + PATIENCE
-        while messages := [
-            message for message in self.verify(*arguments, expect=None).values() if message
-        ]:
-            assert time.monotonic() < deadline, "\n".join(messages)
-
     def wait_until_healthy(self) -> dict[str, Any]:
         """Wait until `status` reports a healthy cluster, and return its report.
 

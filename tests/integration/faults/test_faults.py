@@ -6,6 +6,7 @@ services run.
 
 from __future__ import annotations
 
+import json
 import uuid
 from collections.abc import Iterator
 
@@ -28,7 +29,6 @@ BROKEN_UNTIL_REPAIRED = {
     "Consul's data lost on one node",
     "a manager's data damaged",
     "a manager's join failed half way",
-    "one node left the swarm",
 }
 """Faults that `provision status` has to report, because nothing else repairs them."""
 
@@ -83,13 +83,20 @@ def test_suggested_commands_repair_the_cluster_after(
     monkeypatch.setattr(faults, "PAUSE", 5)
     monkeypatch.setattr(faults, "OUTAGE", 5)
     fault = faults.FAULTS[name]
+    command_line = CommandLine(cluster.folder, cluster.name)
     # The swarm was created on node 1, but must not depend on it.
     fault.cause(cluster, 1 if name == LOST_MACHINE else 2)
     if name in FAILED_CHECKS:
-        _assert_fault_is_reported(CommandLine(cluster.folder, cluster.name), name)
+        _assert_fault_is_reported(command_line, name)
+    if name == "one node left the swarm":
+        assert not json.loads(command_line.run("status", "--json", expect=2).stdout)["healthy"]
+        command_line.run("bootstrap", "swarm")  # `verify` suggests this
+        assert not any(command_line.verify("-k", "swarm").values())
     commands = recover(cluster, heals=fault.heals)
     assert commands or name not in BROKEN_UNTIL_REPAIRED
     assert not list(lost(cluster))
+    if name == LOST_MACHINE:
+        assert not any(command_line.verify().values())
 
 
 def _assert_fault_is_reported(cluster: CommandLine, fault: str) -> None:
@@ -102,7 +109,3 @@ def _assert_fault_is_reported(cluster: CommandLine, fault: str) -> None:
             assert not messages[check.format(node=cluster.node(1))]
     if fault in STATUS_LINES:
         assert f"{node} {STATUS_LINES[fault]}" in cluster.run("status", expect=2).stdout
-
-
-def test_every_check_passes_after_all_faults(cluster: SoakCluster) -> None:
-    CommandLine(cluster.folder, cluster.name).wait_until_verified()
