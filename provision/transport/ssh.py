@@ -12,7 +12,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from provision.errors import Unreachable
-from provision.transport import known_hosts
+from provision.transport import (
+    known_hosts,
+    lazy_paramiko,  # noqa: F401 - has to precede Paramiko
+)
 from provision.transport.authenticate import authenticate
 from provision.transport.channel import limited
 from provision.transport.logins import Deadline
