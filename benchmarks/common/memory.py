@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 PAUSE = 0.2
-"""Seconds between two measurements, which use some of the measured CPU time."""
+"""Seconds between samples. Sampling uses some of the CPU time that the benchmark measures."""
 
 
 class Peak(threading.Thread):

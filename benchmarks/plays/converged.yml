@@ -274,10 +274,10 @@
     find:
       paths: '{{ root }}/data'
       patterns: file*
-    register: found
+    register: search
   - name: Show the results
     debug:
-      msg: '{{ found.matched }} files on {{ ansible_hostname }}'
+      msg: '{{ search.matched }} files on {{ ansible_hostname }}'
   - name: Remove old files
     file:
       path: '{{ root }}/old'

@@ -17,7 +17,7 @@ SHOWN_IN_DIFF = 100 * 1024
 """The largest file in bytes whose content appears in a diff."""
 
 ADVISED = 8 << 20
-"""How many bytes of content that arrives in pieces are handed to the disk at a time."""
+"""The number of bytes of streamed content to write to disk at a time."""
 
 ELSEWHERE = "/tmp"
 """The folder for temporary files if the file's own folder is not writable."""

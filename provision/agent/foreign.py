@@ -21,7 +21,7 @@ from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
 KEPT = 30 * 24 * 3600
-"""How many seconds after its last use a module's folder is kept."""
+"""Seconds to keep a module's folder after its last use."""
 PREFIX = "modules-"
 
 SPEC = Spec(

@@ -27,7 +27,7 @@ from provision.agent.task import ModuleFailed, ModuleTask
 HOLD = 0.005
 """How many seconds a frame may wait for the next one."""
 FULL = 32768
-"""How many bytes are sent immediately."""
+"""The number of buffered bytes at which frames are sent without waiting."""
 
 
 class Outbox:

@@ -34,7 +34,7 @@ PARAMS = (
 
 
 class Change(NamedTuple):
-    """What applying permissions has changed or would change."""
+    """The permission changes that were made, or would be made in check mode."""
 
     changed: bool
     before: Dict[str, Any]

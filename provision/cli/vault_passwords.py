@@ -23,7 +23,7 @@ _ASK = "prompt"
 
 
 def vault_options(function: F) -> F:
-    """Add the options. ``vault_from`` reads them."""
+    """Add the vault password options to a command. ``vault_from`` reads their values."""
     for option in (
         click.option(
             "-J",

@@ -112,7 +112,7 @@ def _controller_files(inventory: Inventory) -> dict[str, Any]:
 class Changes:
     """Collect the tasks of a run that changed something, or would do so in check mode.
 
-    Parameters:
+    Attributes:
         by_host: for each host, the titles of these tasks, such as ``docker : Configure Docker``.
     """
 

@@ -17,7 +17,7 @@ def file_lock(path: Path, on_busy: Callable[[str], None]) -> Iterator[int]:
 
     Parameters:
         path: lock file; created if it does not exist, and never removed.
-        busy: called with the process ID of the holder if the file is locked. If it returns
+        on_busy: called with the process ID of the holder if the file is locked. If it returns
             instead of raising an exception, the function waits for the lock.
     """
     descriptor = _lock(path, on_busy)

@@ -31,7 +31,7 @@ ANSIBLE_VERSION = {
 
 
 class TaskListContext(NamedTuple):
-    """What surrounds a list of tasks.
+    """The context in which a list of tasks is read.
 
     Parameters:
         file: the file that contains the tasks.

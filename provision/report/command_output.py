@@ -18,7 +18,7 @@ from provision.runner.events import Event, Status, Subscriber
 from provision.terminal import clean
 
 _RESULTS = {0: 0, 1: 0, 2: 1}
-"""How detailed playbooks show results, by the number of -v: the first one shows their tasks."""
+"""The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
 _PERMANENT = {"warning: ": "warning", "note: ": ""}
 """The prefixes of progress lines that stay visible, and their styles."""
 

@@ -220,7 +220,7 @@ class Phase(Protocol):
 
 
 class CommandRecord:
-    """What a command did, for its report.
+    """The record of a command, from which its report is written.
 
     It subscribes to the playbooks that run outside of a phase.
 

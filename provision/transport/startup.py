@@ -67,7 +67,7 @@ class StartUp:
         self._prompt = prompt
         self._inbox = Inbox(channel, bytearray())
         self._deadline = time.monotonic() + PATIENCE
-        self._asked = False
+        self._password_sent = False
 
     def run(self) -> tuple[dict[str, Any], Inbox]:
         """Return the facts in the hello, and the data that has arrived after it.
@@ -142,9 +142,9 @@ class StartUp:
             raise self._cannot_become(
                 "it asks for a password and none was given", "set ansible_become_password"
             )
-        if self._asked:
+        if self._password_sent:
             raise self._cannot_become(*(refusal("incorrect password") or ("", "")))
-        self._asked = True
+        self._password_sent = True
         self._channel.send(self._become.password.encode() + b"\n")
 
     def _fill(self) -> None:

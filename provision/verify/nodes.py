@@ -32,7 +32,7 @@ BUSY = 2.0
 
 
 class UnreachableNodes:
-    """Remembers which nodes cannot be reached, so that only the first request waits for them.
+    """Remember which nodes cannot be reached, so that only the first request waits for them.
 
     Parameters:
         retry: seconds until a node is tried again.
@@ -55,10 +55,10 @@ class UnreachableNodes:
 
 
 class NodeSessions:
-    """Ensures that only one thread at a time uses a session to a node.
+    """Ensure that only one thread at a time uses a session to a node.
 
     An agent handles one request at a time, and a Docker Engine without a quorum takes 20 seconds to
-    answer. Therefore another session is opened if no request ends for a while.
+    answer. This class therefore opens another session if no request finishes for a while.
 
     Parameters:
         first: sessions to use first.
@@ -101,7 +101,7 @@ class NodeSessions:
 
 
 class AgentNodes:
-    """Implements ``checks.base.Nodes``. Everything runs as root.
+    """Implement ``checks.base.Nodes``. Everything runs as root.
 
     Parameters:
         targets: connection details of each node, by name.

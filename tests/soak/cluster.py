@@ -92,7 +92,7 @@ class SoakCluster:
     def run(self, *arguments: str) -> str:
         """Run a ``provision`` command and return its output.
 
-        If the command was to be killed but completed before the signal, return "".
+        Return "" if the command completes before a scheduled signal can kill it.
 
         Raises:
             SoakFailure: the command failed.

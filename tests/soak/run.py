@@ -69,7 +69,7 @@ def soak(
 
     Parameters:
         up: the command that creates the machines, without their number.
-        done: the number of operations that an existing cluster has already completed.
+        completed: the number of operations that an existing cluster has already completed.
         seconds: the time after which no more operations start.
         report: the function that receives the outcome of each fault.
 

@@ -69,7 +69,7 @@ def _parse(
     with context:
         if isinstance(command, click.Group):
             rest = [*context._protected_args, *context.args]
-            found, inner, further = command.resolve_command(context, rest)
-            assert found is not None
+            inner_name, inner, further = command.resolve_command(context, rest)
+            assert inner_name is not None
             assert inner is not None
-            _parse(inner, found, further, context)
+            _parse(inner, inner_name, further, context)

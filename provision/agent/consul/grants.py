@@ -1,4 +1,4 @@
-"""What roles and tokens grant: policies, roles, identities and templated policies.
+"""The permissions of roles and tokens: policies, roles, identities and templated policies.
 
 Each is a parameter with its field in Consul's object, and a function that compares two lists.
 """

@@ -52,7 +52,7 @@ def _no_facts(programs: Programs) -> Dict[str, Any]:
 
 
 _ALL = (
-    Collector("apparmor", lambda asked: system.apparmor(), True),
+    Collector("apparmor", lambda programs: system.apparmor(), True),
     Collector(
         "caps",
         system.capabilities,
@@ -60,56 +60,56 @@ _ALL = (
         _also("system_capabilities system_capabilities_enforced"),
         programs=(system.CAPSH,),
     ),
-    Collector("cmdline", lambda asked: system.kernel_command_line(), True),
-    Collector("date_time", lambda asked: system.date_time(), True),
+    Collector("cmdline", lambda programs: system.kernel_command_line(), True),
+    Collector("date_time", lambda programs: system.date_time(), True),
     Collector(
         "distribution",
-        lambda asked: distribution.collect(),
+        lambda programs: distribution.collect(),
         True,
         _also("distribution_major_version distribution_release distribution_version os_family"),
     ),
-    Collector("dns", lambda asked: network.resolver(), True),
-    Collector("env", lambda asked: system.environment(), True),
-    Collector("fips", lambda asked: system.fips(), True),
+    Collector("dns", lambda programs: network.resolver(), True),
+    Collector("env", lambda programs: system.environment(), True),
+    Collector("fips", lambda programs: system.fips(), True),
     # Puppet's and Chef's programs do not run. As in Ansible without these programs, their facts are
     # omitted.
     Collector("facter", _no_facts),
     Collector("ohai", _no_facts),
     Collector("local", _no_facts, True),
-    Collector("lsb", lambda asked: distribution.lsb(), True),
+    Collector("lsb", lambda programs: distribution.lsb(), True),
     Collector(
-        "pkg_mgr", lambda asked: distribution.package_manager(), True, needs=("distribution",)
+        "pkg_mgr", lambda programs: distribution.package_manager(), True, needs=("distribution",)
     ),
     Collector(
         "platform",
-        lambda asked: system.platform_facts(),
+        lambda programs: system.platform_facts(),
         True,
         _also("architecture kernel kernel_version machine machine_id python_version system"),
     ),
-    Collector("python", lambda asked: system.python(), True),
-    Collector("selinux", lambda asked: system.selinux(), True),
+    Collector("python", lambda programs: system.python(), True),
+    Collector("selinux", lambda programs: system.selinux(), True),
     Collector(
         "service_mgr",
-        lambda asked: {"service_mgr": system.service_manager()},
+        lambda programs: {"service_mgr": system.service_manager()},
         True,
         needs=("platform", "distribution"),
     ),
     Collector(
         "ssh_pub_keys",
-        lambda asked: system.ssh_host_keys(),
+        lambda programs: system.ssh_host_keys(),
         True,
         _also("ssh_host_pub_keys ssh_host_key_dsa_public ssh_host_key_ecdsa_public")
         | _also("ssh_host_key_ed25519_public ssh_host_key_rsa_public"),
     ),
     Collector(
         "user",
-        lambda asked: system.user(),
+        lambda programs: system.user(),
         True,
         _also("effective_group_ids effective_user_id real_user_id user_dir user_gecos user_gid")
         | _also("user_id user_shell user_uid"),
     ),
-    Collector("chroot", lambda asked: system.chroot(), also=_also("is_chroot")),
-    Collector("fibre_channel_wwn", lambda asked: storage.fibre_channel()),
+    Collector("chroot", lambda programs: system.chroot(), also=_also("is_chroot")),
+    Collector("fibre_channel_wwn", lambda programs: storage.fibre_channel()),
     Collector(
         "hardware",
         _hardware,
@@ -117,19 +117,19 @@ _ALL = (
         needs=("platform",),
         programs=storage.LVM_COMMANDS,
     ),
-    Collector("iscsi", lambda asked: storage.iscsi()),
-    Collector("loadavg", lambda asked: hardware.load()),
+    Collector("iscsi", lambda programs: storage.iscsi()),
+    Collector("loadavg", lambda programs: hardware.load()),
     Collector(
         "network",
-        lambda asked: network.collect(),
+        lambda programs: network.collect(),
         also=_also("all_ipv4_addresses all_ipv6_addresses default_ipv4 default_ipv6 interfaces"),
         needs=("platform", "distribution"),
     ),
-    Collector("nvme", lambda asked: storage.nvme()),
+    Collector("nvme", lambda programs: storage.nvme()),
     Collector("systemd", system.systemd, programs=(system.SYSTEMCTL,)),
     Collector(
         "virtual",
-        lambda asked: virtual.collect(),
+        lambda programs: virtual.collect(),
         also=_also("virtualization_role virtualization_tech_guest virtualization_tech_host")
         | _also("virtualization_type"),
     ),

@@ -48,7 +48,7 @@ def run_command(
     """Run a command, unless ``creates``, ``removes`` or check mode prevents it.
 
     Parameters:
-        said: the command before variables were expanded.
+        original: the command before variables were expanded.
 
     Raises:
         ModuleFailed: it cannot be started, or it failed.

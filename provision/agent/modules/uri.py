@@ -182,10 +182,8 @@ def _charset(response: http_request.Response) -> str:
 
 
 def _result(response: http_request.Response, content: bytes) -> Dict[str, Any]:
-    from http.cookies import (
-        CookieError,
-        SimpleCookie,
-    )  # takes 7 ms, and the controller only reads SPEC
+    # This import takes 7 ms, and the controller does not need it to read SPEC.
+    from http.cookies import CookieError, SimpleCookie
 
     result: Dict[str, Any] = {}
     cookies: SimpleCookie = SimpleCookie()

@@ -82,7 +82,7 @@ def program(name: str, package: str, *alternatives: str) -> str:
 
     Parameters:
         package: the Debian package that contains the program.
-        others: alternative names.
+        alternatives: other names of the program.
 
     Raises:
         UsageError: the program is not installed.

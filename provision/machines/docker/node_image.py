@@ -75,7 +75,7 @@ class NodeImages:
         """Return the name of a machine's image, and build the image if necessary.
 
         Parameters:
-            wanted: Debian codename, image based on a node image, or None for the default.
+            requested: Debian codename, image based on a node image, or None for the default.
 
         Raises:
             UsageError: the given image does not exist or is not a node image.

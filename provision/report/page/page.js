@@ -1,11 +1,11 @@
 "use strict";
-const one = (selector, root = document) => root.querySelector(selector);
+const query = (selector, root = document) => root.querySelector(selector);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 
 // Search: hide what does not contain the text.
-const search = one(".search"), input = one("input", search), matches = one("#matches");
+const search = query(".search"), input = query("input", search), matches = query("#matches");
 const items = all(".item").map(element => [element, element.textContent.toLowerCase()]);
-const sections = all("section").filter(section => one(".item", section));
+const sections = all("section").filter(section => query(".item", section));
 const opened = all("details[open]");
 search.hidden = false;
 if (matchMedia("(hover: hover)").matches) input.placeholder = "Search (press /)";
@@ -19,11 +19,11 @@ input.addEventListener("input", () => {
   }
   for (const details of all("details")) {
     const inside = details.matches(".item")
-      ? !details.hidden && !one("summary", details).textContent.toLowerCase().includes(text)
-      : one(".item:not([hidden])", details);
+      ? !details.hidden && !query("summary", details).textContent.toLowerCase().includes(text)
+      : query(".item:not([hidden])", details);
     details.open = opened.includes(details) || !!(text && inside);
   }
-  for (const section of sections) section.hidden = !one(".item:not([hidden])", section);
+  for (const section of sections) section.hidden = !query(".item:not([hidden])", section);
   for (const bar of all("i[data-task]")) bar.classList.toggle("other", taskOf(bar).hidden);
   matches.hidden = !text;
   matches.textContent = `${count} of ${items.length} entries contain "${input.value.trim()}"`;
@@ -42,14 +42,14 @@ document.addEventListener("keydown", event => {
 });
 
 // Timeline: zoom, and describe the bar under the pointer or chosen with the arrow keys.
-const scroll = one(".scroll"), tip = one("#tip");
+const scroll = query(".scroll"), tip = query("#tip");
 const number = (element, name) => parseFloat(element.style.getPropertyValue(name));
 const taskOf = bar => document.getElementById("task-" + bar.dataset.task);
 const seconds = value => `${value.toFixed(value < 10 ? 2 : 1)} s`;
 let zoom = 1, selected = null;
 
 function drawAxis() {
-  const track = one(".axis .track"), span = number(scroll, "--span");
+  const track = query(".axis .track"), span = number(scroll, "--span");
   const least = span * 70 / track.clientWidth, power = 10 ** Math.floor(Math.log10(least));
   const step = [1, 2, 5, 10].map(factor => factor * power).find(size => size >= least);
   track.replaceChildren();
@@ -62,10 +62,10 @@ function drawAxis() {
 }
 
 function zoomTo(wanted, x) {
-  const track = one(".axis .track"), before = track.getBoundingClientRect();
+  const track = query(".axis .track"), before = track.getBoundingClientRect();
   const share = (x - before.left) / before.width;
   zoom = Math.min(200, Math.max(1, wanted));
-  one(".lanes").style.setProperty("--zoom", zoom);
+  query(".lanes").style.setProperty("--zoom", zoom);
   const after = track.getBoundingClientRect();
   scroll.scrollLeft += after.left + share * after.width - x;
   drawAxis();
@@ -75,9 +75,9 @@ function showTip(bar) {
   hideTip();
   selected = bar;
   bar.classList.add("selected");
-  const task = bar.dataset.task && one(".path", taskOf(bar)).textContent;
+  const task = bar.dataset.task && query(".path", taskOf(bar)).textContent;
   const status = bar.classList[0] === "phase" ? "" : `${bar.classList[0]}, `;
-  tip.textContent = `${task || bar.textContent}\n${one(".name", bar.closest(".lane")).textContent}: `
+  tip.textContent = `${task || bar.textContent}\n${query(".name", bar.closest(".lane")).textContent}: `
     + `${status}${seconds(number(bar, "--d"))}, from ${seconds(number(bar, "--s"))}`;
   tip.hidden = false;
   const place = bar.getBoundingClientRect(), room = innerWidth - tip.offsetWidth - 8;
@@ -97,11 +97,11 @@ function openTask(bar) {
   if (!task) return;
   for (let details = task; details; details = details.parentElement.closest("details")) details.open = true;
   hideTip();
-  one("summary", task).focus();
+  query("summary", task).focus();
 }
 
 if (scroll) {
-  one(".tools").hidden = false;
+  query(".tools").hidden = false;
   drawAxis();
   addEventListener("resize", drawAxis);
   const middle = () => scroll.getBoundingClientRect().left + scroll.clientWidth / 2;

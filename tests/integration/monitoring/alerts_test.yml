@@ -1,4 +1,4 @@
-# For `promtool test rules`, on the node that has Prometheus: when the shipped alerts fire, and when not.
+# Test when the shipped alerts fire. `promtool test rules` runs this file on the Prometheus node.
 rule_files: [/etc/prometheus/rules/provision.yml]
 evaluation_interval: 15s
 
@@ -19,7 +19,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: node, node: n2}
             exp_annotations: {summary: n2 does not answer}
-      # Of a node that is lost nothing more is said.
+      # No other alerts fire for a lost node.
       - alertname: DockerDown
         eval_time: 4m
         exp_alerts:
@@ -52,7 +52,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: the swarm has no leader}
 
-  - name: a restart is no flapping, and neither is a server that is new
+  - name: a restart or a new server does not count as flapping
     interval: 1m
     input_series:
       - {series: 'provision_consul_raft_term{node="n1"}', values: "7x9 9x40"}
@@ -64,7 +64,7 @@ tests:
       - {alertname: ConsulLeaderFlaps, eval_time: 16m}
       - {alertname: SwarmLeaderFlaps, eval_time: 22m}
 
-  - name: leaders that do not stay are flapping
+  - name: frequent leader changes count as flapping
     interval: 1m
     input_series:
       - {series: 'provision_consul_raft_term{node="n1"}', values: "7x9 8 9 10 11 12x40"}

@@ -1,4 +1,4 @@
-# As alerts_test.yml, for what takes weeks.
+# Like alerts_test.yml, but for alerts that take weeks to fire.
 rule_files: [/etc/prometheus/rules/provision.yml]
 evaluation_interval: 1h
 

@@ -1,4 +1,4 @@
-"""What the agent adds to results in check mode."""
+"""Test the values that the agent adds to results in check mode."""
 
 from __future__ import annotations
 

@@ -54,13 +54,13 @@ def test_a_damaged_installation_is_replaced(final: Path, damage: str) -> None:
 def test_several_agents_can_install_at_the_same_time(final: Path) -> None:
     errors: list[Exception] = []
 
-    def one() -> None:
+    def try_install() -> None:
         try:
             install(final)
         except Exception as error:  # noqa: BLE001
             errors.append(error)
 
-    threads = [threading.Thread(target=one) for _ in range(8)]
+    threads = [threading.Thread(target=try_install) for _ in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -1,4 +1,4 @@
-"""What commands show of their phases and of the playbooks that they run."""
+"""Test how commands show their phases and the playbooks that they run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How long tasks, hosts and plays took."""
+"""Test the timing reports for tasks, hosts and plays."""
 
 from __future__ import annotations
 

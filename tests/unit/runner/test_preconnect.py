@@ -31,11 +31,11 @@ class Pool:
     """Records the requested sessions."""
 
     def __init__(self) -> None:
-        self.asked: list[tuple[str, Become | None]] = []
+        self.logins: list[tuple[str, Become | None]] = []
         self.opened = threading.Semaphore(0)
 
     def get(self, target: Target, become: Become | None = None) -> None:
-        self.asked.append((f"{target.name}={target.address}:{target.port or 22}", become))
+        self.logins.append((f"{target.name}={target.address}:{target.port or 22}", become))
         self.opened.release()
 
     @contextlib.contextmanager
@@ -54,7 +54,7 @@ def opened(tmp_path: Path, playbook: str, count: int, **options: Any) -> list[st
     ):
         for _ in range(count):
             assert pool.opened.acquire(timeout=10)
-    return sorted(where + (f" as {become.user}" if become else "") for where, become in pool.asked)
+    return sorted(where + (f" as {become.user}" if become else "") for where, become in pool.logins)
 
 
 def test_hosts_of_the_first_play_are_connected(tmp_path: Path) -> None:

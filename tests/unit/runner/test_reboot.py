@@ -26,13 +26,13 @@ class Rebooting(LocalSessions):
             self.boots += 1
             ended, self._open = self._open, {}
             for session in ended.values():
-                session.call = session.submit = self.gone  # type: ignore[method-assign]
+                session.call = session.submit = self.fail_request  # type: ignore[method-assign]
             return {"changed": True, "rc": 0, "stdout": ""}
         if "boot_id" in command:
             return {"changed": True, "rc": 0, "stdout": f"boot {self.boots}"}
         return {"changed": False, "rc": 0, "stdout": ""} if request.module == "shell" else None
 
-    def gone(self, request: Request) -> Any:
+    def fail_request(self, request: Request) -> Any:
         raise Unreachable("the session was closed")
 
 

@@ -1,6 +1,6 @@
 ---
-# The tokens are derived from consul_acl_seed. Their descriptions name their purpose and seed, so missing
-# and unused ones are found without reading a secret.
+# The tokens are derived from consul_acl_seed. Their descriptions name their purpose and seed, so the role
+# can find missing and unused tokens without reading a secret.
 - name: Wait until there is a leader
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader

@@ -21,7 +21,7 @@ SUM = hashlib.sha256(b"payload").hexdigest()
 
 
 class Handler(BaseHTTPRequestHandler):
-    asked: list[str] = []
+    requested_paths: list[str] = []
 
     def log_message(self, *args: Any) -> None:
         pass
@@ -30,7 +30,7 @@ class Handler(BaseHTTPRequestHandler):
         return "local"
 
     def do_GET(self) -> None:
-        self.asked.append(self.path)
+        self.requested_paths.append(self.path)
         length = int(self.headers.get("Content-Length") or 0)
         body = self.rfile.read(length).decode()
         request = {
@@ -166,15 +166,15 @@ def test_get_url_downloads_a_file_once(call: Any, server: str, tmp_path: Path) -
     result = call("get_url", mode="0640", **args)
     assert result["changed"] and result["mode"] == "0640" and result["size"] == 7
     assert result["status_code"] == 200 and result["msg"] == "OK (7 bytes)"
-    Handler.asked.clear()
+    Handler.requested_paths.clear()
     assert not call("get_url", mode="0640", **args)["changed"]
-    assert Handler.asked == ["/file.bin"]  # the server reports whether it has a newer file
+    assert Handler.requested_paths == ["/file.bin"]  # only the server knows if the file is newer
     assert not call("get_url", check=True, **args)["changed"]
-    Handler.asked.clear()
+    Handler.requested_paths.clear()
     assert not call("get_url", checksum=f"sha256:{SUM}", **args)["changed"]
-    assert Handler.asked == []
+    assert Handler.requested_paths == []
     assert not call("get_url", force=True, **args)["changed"]
-    assert Handler.asked == ["/file.bin"]
+    assert Handler.requested_paths == ["/file.bin"]
     dest.write_text("broken")
     again = call("get_url", checksum=f"sha256:{server}/SUMS", backup=True, **args)
     assert again["changed"] and Path(again["backup_file"]).read_text() == "broken"
