@@ -44,7 +44,7 @@ class Location:
         parts = [self.file, *(str(n) for n in (self.line, self.column) if n)]
         return ":".join(parts)
 
-    def excerpt(self, before: int = 1, after: int = 1) -> str:
+    def excerpt(self, context: int = 1) -> str:
         """Return the lines around the place, with a caret below the column.
 
         The text is empty if the file cannot be read.
@@ -55,7 +55,7 @@ class Location:
             lines = Path(self.file).read_text(encoding="utf-8", errors="replace").splitlines()
         except OSError:
             return ""
-        first, last = max(1, self.line - before), min(len(lines), self.line + after)
+        first, last = max(1, self.line - context), min(len(lines), self.line + context)
         out = []
         for number in range(first, last + 1):
             out.append(f"{number:>5} | {lines[number - 1]}")

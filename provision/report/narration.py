@@ -7,7 +7,6 @@ them. Failures also have the reason, the location and a hint.
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -40,7 +39,6 @@ _DIFF_STYLES = {"+": "added", "-": "removed", "@": "hunk"}
 _INCLUDES = frozenset({"include_role", "include_tasks"})
 # Modules whose results would fill the terminal with -v
 _FACT_MODULES = frozenset({"gather_facts", "setup"})
-_CONTEXT_LINES = 2
 
 
 class Line(NamedTuple):
@@ -245,7 +243,8 @@ class Narrator:
         shown = key in self._excerpts or event.status is Status.UNREACHABLE
         if at is not None and task is not None and not shown and not task.no_log:
             self._excerpts.add(key)
-            if excerpt := at.excerpt(before=_count_public_lines(at), after=0):
+            # Without context, because the lines around it may belong to a task with no_log.
+            if excerpt := at.excerpt(context=0):
                 yield from indent(excerpt, "")
         if hint := result.get("hint"):
             yield f"hint: {clean(str(hint))}"
@@ -320,29 +319,6 @@ class Narrator:
         elif reason:
             text += f" {reason}"
         yield Line(text, "retry")
-
-
-def _count_public_lines(at: Location) -> int:
-    """Return how many lines directly before a location an error may show.
-
-    Any value may be a secret. Only keys without a value, names and the messages of ``debug`` and
-    ``fail`` are public, and only in files without ``no_log``.
-    """
-    try:
-        text = Path(at.file).read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return 0
-    if "no_log" in text:
-        return 0
-    lines = [line.strip() for line in text.splitlines()[: at.line - 1]]
-    count = 0
-    while lines and count < _CONTEXT_LINES:
-        line = lines.pop()
-        prints = lines and re.fullmatch(r"(- )?(ansible\.builtin\.)?(debug|fail):", lines[-1])
-        if not re.fullmatch(r"msg: [^#]*" if prints else r"(- )?[a-z_.]+:|- name: [^#]*", line):
-            break
-        count += 1
-    return count
 
 
 def _warning(kind: str, text: str, at: Location | None = None) -> Iterator[Line]:

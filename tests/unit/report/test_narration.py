@@ -323,30 +323,8 @@ def test_the_source_line_of_a_failure_is_shown_once_per_task(tmp_path: Path) -> 
     for host in ("n1", "n2"):
         run.host(host, Status.FAILED, msg="'y' is undefined", location=LocatedStr("", place))
     assert run.lines.count("    2 |     x: {{ y }}") == 1
-    assert not any("- two" in line for line in run.lines)
+    assert not any("- one" in line or "- two" in line for line in run.lines)
     assert " " * 15 + "^" in run.lines
     run.task(location=Location(str(file), 4, 3))
     run.host("n1", Status.UNREACHABLE, msg="gone")
     assert not any("three" in line for line in run.lines)
-
-
-@pytest.mark.parametrize(
-    ("source", "shown"),
-    [
-        ("- name: Greet\n  debug:\n    msg: hello\n", 2),
-        ("- uri:\n    url_password: hush\n  always:\n", 1),
-        ("- mail:\n    msg: hush\n", 0),
-        ("- name: Log in  # with hush\n", 0),
-        ("- no_log: true\n  debug:\n    msg: hush\n", 0),
-    ],
-)
-def test_a_failure_shows_only_preceding_lines_without_secrets(
-    tmp_path: Path, source: str, shown: int
-) -> None:
-    file = tmp_path / "site.yml"
-    file.write_text(source + "- fail:\n")
-    run = Run()
-    run.task(location=Location(str(file), source.count("\n") + 1, 3))
-    run.host("n1", Status.FAILED, msg="failed")
-    assert sum(" | " in line for line in run.lines) == shown + 1
-    assert not any("hush" in line for line in run.lines)
