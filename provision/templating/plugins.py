@@ -25,7 +25,7 @@ from typing import Any
 from provision.errors import TemplateError
 from provision.extras import install_command
 from provision.installed_ansible import how_to_install, installed_ansible
-from provision.located import Ciphertext, is_trusted
+from provision.located import is_trusted
 from provision.templating.lazy import finalize
 from provision.templating.scope import Scope
 from provision.templating.undefined import Undefined
@@ -313,15 +313,13 @@ def _plain(value: Any) -> Any:
 
 
 def _marked(value: Any) -> Any:
-    """Return plain data with ansible-core's marks on encrypted text and on the user's own text.
+    """Return plain data with ansible-core's mark on the user's own text.
 
     Plugins can evaluate the user's text as an expression. Text from nodes gets no such mark.
     """
     tags = import_module("ansible._internal._datatag._tags")
 
     def mark(part: Any) -> Any:
-        if isinstance(part, Ciphertext):
-            return tags.VaultedValue(ciphertext=str(part)).tag(str(part))
         if is_trusted(part):
             return tags.TrustedAsTemplate().tag(str(part))
         if isinstance(part, dict):
