@@ -227,7 +227,7 @@ def _run_lookup(
     files.set_basedir(str(scope.search[0] if scope.search else Path.cwd()))
     templating: Any = import_module("ansible.template")
     config: Any = import_module("ansible.constants").config
-    undefined_results: dict[int, Undefined] = {}
+    markers = _Markers()
 
     def run() -> Any:
         with _lock:
@@ -235,20 +235,9 @@ def _run_lookup(
             names = config.get_plugin_vars("lookup", plugin._load_name)
         if fact := option_from_facts(names, scope):
             raise TemplateError(f"the host has sent a fact with the name of its option '{fact}'")
-        if not any(isinstance(term, Undefined) for term in terms):
-            return plugin.run(_plain(terms), variables=Variables(scope), **_plain(options))
-        marker = import_module("ansible._internal._templating._jinja_common").UndefinedMarker
-        arguments = [
-            marker(hint=term._undefined_message) if isinstance(term, Undefined) else _plain(term)
-            for term in terms
-        ]
-        originals = dict(zip(map(id, arguments), terms, strict=True))
-        values = list(plugin.run(arguments, variables=Variables(scope), **_plain(options)))
-        # ansible-core would fail on a returned marker, even if the template never uses it.
-        for index, value in enumerate(values):
-            if isinstance(value, marker) and id(value) in originals:
-                undefined_results[index], values[index] = originals[id(value)], None
-        return values
+        arguments = without_marks(finalize(terms, markers.create))
+        values = plugin.run(arguments, variables=Variables(scope), **_plain(options))
+        return markers.extract(values)
 
     # Some lookups only work while ansible-core evaluates a template.
     templar = templating.Templar(files, {"run": run})
@@ -258,9 +247,50 @@ def _run_lookup(
         raise TemplateError(
             f"The lookup plugin '{name}' failed: {error.__cause__ or error}"
         ) from None
-    return [
-        undefined_results.get(index, result) for index, result in enumerate(without_marks(results))
-    ]
+    return markers.restore(list(without_marks(results)))
+
+
+class _Markers:
+    """Passes undefined values through a lookup as ansible-core's markers, which fail on use.
+
+    ansible-core would fail on a returned marker even if the template never uses it, so markers
+    are taken out of the results before it sees them.
+    """
+
+    def __init__(self) -> None:
+        self._originals: dict[int, tuple[Any, Undefined]] = {}
+        self._returned: dict[tuple[Any, ...], Undefined] = {}
+
+    def create(self, undefined: Undefined) -> Any:
+        """Return a marker. Raises TemplateError if the value stands for another error."""
+        if undefined.broken:
+            undefined.use()
+        common = import_module("ansible._internal._templating._jinja_common")
+        marker = common.UndefinedMarker(hint=undefined._undefined_message)
+        self._originals[id(marker)] = marker, undefined  # The reference keeps the ID unique.
+        return marker
+
+    def extract(self, value: Any, path: tuple[Any, ...] = ()) -> Any:
+        """Return results with None in place of each marker."""
+        if not self._originals:
+            return value
+        if path and id(value) in self._originals:
+            self._returned[path] = self._originals[id(value)][1]
+            return None
+        if path and isinstance(value, dict):
+            return {key: self.extract(item, (*path, key)) for key, item in value.items()}
+        if not path or isinstance(value, list | tuple):
+            return [self.extract(item, (*path, index)) for index, item in enumerate(value)]
+        return value
+
+    def restore(self, results: list[Any]) -> list[Any]:
+        """Put the undefined values where the lookup returned their markers."""
+        for (*parents, key), undefined in self._returned.items():
+            container = results
+            for parent in parents:
+                container = container[parent]
+            container[key] = undefined
+        return results
 
 
 def option_from_facts(names: Iterable[str], variables: Mapping[str, Any]) -> str | None:

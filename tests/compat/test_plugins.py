@@ -107,3 +107,16 @@ def test_a_lookup_can_accept_undefined_terms(tmp_path: Path) -> None:
     """
     result = play(tmp_path, tasks, "-i", "one,")
     assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_an_undefined_value_inside_a_term_fails_only_on_use(tmp_path: Path) -> None:
+    (tmp_path / "lookup_plugins").mkdir()
+    (tmp_path / "lookup_plugins" / "reverse.py").write_text(
+        REVERSING_LOOKUP.replace("True", "False")
+    )
+    tasks = """
+    - assert: {that: "lookup('reverse', {'a': [absent, 1]}).a[1] == 1"}
+    - debug: {msg: "{{ lookup('reverse', {'a': [absent, 1]}) }}"}
+    """
+    result = play(tmp_path, tasks, "-i", "one,")
+    assert "ok=1" in result.stdout and "'absent' is undefined" in result.stdout, result.stdout
