@@ -23,7 +23,8 @@ def run(context: TaskContext) -> Result:
     templar, at = context.run.templar, context.task.at
     deprecations: list[str] = []
     for condition in _conditions(args["that"], context):
-        if not templar.condition(condition, context.scope, at=at, deprecations=deprecations):
+        expression = "" if condition is None else condition  # Only keywords may be left empty.
+        if not templar.condition(expression, context.scope, at=at, deprecations=deprecations):
             message = "Assertion failed" if args["fail_msg"] is None else args["fail_msg"]
             result.update(failed=True, assertion=condition, evaluated_to=False, msg=message)
             break

@@ -256,3 +256,8 @@ def test_assert_renders_no_condition_after_a_false_one(project: Project) -> None
 def test_assert_refuses_an_empty_condition(project: Project) -> None:
     recorded = project.tasks("- assert: '{{ dict(that=none) }}'", "a")
     assert "Empty conditional" in recorded.results("a")[0]["msg"]
+
+
+def test_assert_refuses_null_in_a_list(project: Project) -> None:
+    recorded = project.tasks("- assert: {that: [true, null]}", "a")
+    assert "Empty conditional" in recorded.results("a")[0]["msg"]
