@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from provision.agent.protocol import OPEN_FILES
 from provision.agent.spec import Spec
 from provision.errors import Unreachable
 from provision.playbook.model import Task
@@ -33,6 +34,7 @@ class TaskContext:
         outcome: What the action adds to the task's outcome beside its result.
         censor: Decides what events show of the result.
         connect: Returns the connection of the task.
+        open_files_limit: Renders the limit of open files, which only calls of modules need.
         extras: Variables of the loop's item and of the includes around the task.
         items: How many entries of ``extras`` belong to the item. They come first.
         poll: Seconds between the lines that say that the task's background job is still running. 0
@@ -55,6 +57,7 @@ class TaskContext:
     outcome: Outcome
     censor: Censor
     connect: Callable[[], Connection]
+    open_files_limit: Callable[[], int] = lambda: 0
     extras: tuple[Mapping[str, Any], ...] = ()
     items: int = 0
     env: Mapping[str, str] = field(default_factory=dict)
@@ -160,13 +163,14 @@ class TaskContext:
         chain: int | None = None,
     ) -> Request:
         """Return the request that runs a module with the task's keywords."""
+        limit = self.open_files_limit()
         return Request(
             module,
             args,
             check=self.check if check is None else check,
             diff=self.diff,
             timeout=self.timeout if timeout is None else timeout,
-            env=self.env,
+            env={**self.env, OPEN_FILES: str(limit)} if limit > 0 else self.env,
             blob=blob,
             on_output=self.on_output,
             chain=chain,

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from provision.agent.protocol import OPEN_FILES
 from provision.agent.spec import Spec
 from provision.errors import PlaybookError, TaskFailed, TemplateError
 from provision.playbook.foreign import ForeignSpec
@@ -107,6 +106,7 @@ class TaskPreparation:
             diff=render_bool(settings.diff, scope, self._templar, options.diff),
             outcome=self._outcome,
             connect=lambda: self._connection(scope),
+            open_files_limit=lambda: self._open_files_limit(scope),
             extras=(item, *self._step.extras) if item else self._step.extras,
             items=1 if item else 0,
             delegate=self.delegate.name if self.delegate else None,
@@ -118,8 +118,6 @@ class TaskPreparation:
             context.env = environment_of(
                 settings, scope, self._templar, warn, skip_facts=gathers_facts
             )
-        if (limit := self._open_files_limit(scope)) > 0:
-            context.env = {**context.env, OPEN_FILES: str(limit)}
         if task.async_ is not None:
             context.timeout = self.number("async", task.async_, 0.0, scope) or None
         elif settings.timeout is not None:

@@ -404,3 +404,16 @@ def test_the_vault_filter_can_write_an_encrypted_variable(project: Project) -> N
     document, decrypted = recorded.messages("a")
     assert document.startswith("token: !vault |") and "hush" not in document
     assert decrypted == "hush"
+
+
+def test_an_undefined_limit_of_open_files_fails_only_modules(project: Project) -> None:
+    recorded = project.tasks("""
+        - {debug: {msg: hi}, vars: &limit {ansible_python_module_rlimit_nofile: "{{ later }}"}}
+        - {command: "true"}
+        - {command: "true", vars: *limit, ignore_errors: true}
+        - {command: "true", vars: *limit, loop: [1, 2]}
+        """)
+    debug, unlimited, single, loop = recorded.results("a")
+    assert debug["msg"] == "hi" and not unlimited.get("failed")
+    assert "'later' is undefined" in single["msg"]
+    assert ["'later' is undefined" in item["msg"] for item in loop["results"]] == [True, True]
