@@ -80,7 +80,12 @@ def _console(common: Settings, configured: AnsibleSettings) -> Iterator[Subscrib
         from provision.report.json_reports import JsonDocument
 
         custom_stats = configured.get("show_custom_stats", False)
-        yield JsonDocument(sys.stdout, sys.stderr, custom_stats=custom_stats)
+        yield JsonDocument(
+            sys.stdout,
+            sys.stderr,
+            custom_stats=custom_stats,
+            deprecations=configured.get("deprecation_warnings", True),
+        )
         return
     result_format = configured.get("callback_result_format", "json")
     if result_format not in _FORMATS:

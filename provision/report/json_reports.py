@@ -84,9 +84,18 @@ class JsonDocument:
         errors: receives the warnings and the output of callback plugins, because the document has
             no fields for them.
         custom_stats: include the data of set_stats.
+        deprecations: show deprecation warnings.
     """
 
-    def __init__(self, stream: TextIO, errors: TextIO, *, custom_stats: bool = False) -> None:
+    def __init__(
+        self,
+        stream: TextIO,
+        errors: TextIO,
+        *,
+        custom_stats: bool = False,
+        deprecations: bool = True,
+    ) -> None:
+        self._deprecations = deprecations
         self._stream = stream
         self._errors = errors
         self._custom_stats = custom_stats
@@ -108,7 +117,7 @@ class JsonDocument:
                 self._plays[-1]["tasks"].append(task)
             case events.HostFinished():
                 self._finish(event)
-            case events.Warned():
+            case events.Warned() if self._deprecations or not event.deprecation:
                 print(clean(f"[WARNING]: {event.message}"), file=self._errors)
             case events.PluginOutput():
                 print(clean(event.text), file=self._errors)

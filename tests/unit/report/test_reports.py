@@ -257,3 +257,11 @@ def test_text_of_a_node_cannot_contain_another_workflow_command(
     lines = capsys.readouterr().err.splitlines()
     assert len(lines) == 1
     assert lines[0].startswith("::error file=deploy/a%2Cb%3Ac.yml,line=2::n1: no%0A")
+
+
+def test_the_document_can_hide_deprecation_warnings() -> None:
+    stderr = io.StringIO()
+    report = JsonDocument(io.StringIO(), stderr, deprecations=False)
+    report(Warned(message="old", deprecation=True))
+    report(Warned(message="careful"))
+    assert stderr.getvalue() == "[WARNING]: careful\n"
