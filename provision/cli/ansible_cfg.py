@@ -27,7 +27,6 @@ from provision.cli.known_settings import (
     is_known,
 )
 from provision.errors import DataError, Location, UsageError
-from provision.playbook.values import STRATEGIES
 
 if TYPE_CHECKING:
     from provision.runner.fact_cache import FactCache
@@ -126,6 +125,10 @@ class AnsibleSettings:
     def strategy(self) -> str:
         """Return the default strategy. Mitogen's strategies count as the built-in ones."""
         name = str(self.get("strategy", "linear")).rpartition(".")[2].removeprefix("mitogen_")
+        if name == "linear":  # The import below would delay the connections.
+            return name
+        from provision.playbook.values import STRATEGIES
+
         if name not in STRATEGIES:
             raise UsageError(
                 f"the strategy '{name}' does not exist", hint=f"use one of: {', '.join(STRATEGIES)}"

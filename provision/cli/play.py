@@ -62,6 +62,7 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
         if code_quality is None and not os.environ.get("GITHUB_ACTIONS"):
             return command(*arguments, problems=None, **options)
         from provision import report
+        from provision.playbook.errors import IgnoredKeyword
 
         with report.problems(code_quality) as problems:
             return command(*arguments, problems=problems, **options)
@@ -164,7 +165,6 @@ def command(
     valid. Unlike `ansible-playbook`, it exits with 5 if no play has any hosts.
     """
     from provision.cli.playbook_reader import PlaybookReader
-    from provision.playbook.errors import IgnoredKeyword
 
     settings(ctx).ansible_errors = True
     dask_cluster = scheduler_from(scheduler, scheduler_ca, scheduler_cert, scheduler_key)
@@ -218,6 +218,7 @@ def command(
             sessions = stack.enter_context(remote_sessions(dask_cluster))
         reader.use_vars_plugins(inventory)
         from provision import report
+        from provision.playbook.errors import IgnoredKeyword
         from provision.runner.events import Warned
         from provision.runner.run import run
 

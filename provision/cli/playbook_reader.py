@@ -13,7 +13,6 @@ from provision.cli.ansible_cfg import AnsibleSettings
 from provision.errors import DataError, PlaybookError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.variable_files import read_yaml
-from provision.templating.plugins import PLUGINS
 
 if TYPE_CHECKING:
     from provision.inventory import Vault
@@ -56,9 +55,11 @@ class PlaybookReader:
         self._paths = paths = [self._find(path) for path in paths]
         self._parsed: dict[Path, Any] = {}
         kinds = ("callback", "filter", "lookup", "test", "vars")
-        PLUGINS.configure({kind: configured.plugins(f"{kind}_plugins", kind) for kind in kinds})
-        for path in paths:
-            PLUGINS.add(path.parent)  # a fact cache may be there
+        self._plugin_folders = {kind: configured.plugins(f"{kind}_plugins", kind) for kind in kinds}
+        # The inventory and the fact cache may need plugins. Without plugins, Jinja is imported
+        # later, while the hosts are connecting.
+        if self._may_have_plugins():
+            self._register_plugins()
         try:
             self._first = self._parsed[paths[0]] = read_yaml(paths[0], vault)
         except DataError:
@@ -83,6 +84,7 @@ class PlaybookReader:
         """Return the playbooks. Raises PlaybookError."""
         from provision.playbook import load_playbook
 
+        self._register_plugins()
         modules, roles = configured_catalog(self._configured), self._configured.roles_path
         return [
             load_playbook(
@@ -104,6 +106,7 @@ class PlaybookReader:
         """
         from provision.cli.syntax_check import SyntaxCheck
 
+        self._register_plugins()
         # Playbooks include many files more than once, and nothing changes them during the check.
         read = functools.cache(self._yaml)
         roles = self._configured.roles_path
@@ -124,7 +127,22 @@ class PlaybookReader:
 
             inventory.use_plugins(VarsPlugins(self._vault))
 
+    def _may_have_plugins(self) -> bool:
+        folders = [folder for folders in self._plugin_folders.values() for folder in folders]
+        for path in self._paths:
+            folders += [path.parent / "collections", *path.parent.glob("*_plugins")]
+        return bool(self._configured.get("vars_enabled")) or any(map(Path.is_dir, folders))
+
+    def _register_plugins(self) -> None:
+        from provision.templating.plugins import PLUGINS
+
+        PLUGINS.configure(self._plugin_folders)
+        for path in self._paths:
+            PLUGINS.add(path.parent)
+
     def _has_vars_plugins(self) -> bool:
+        from provision.templating.plugins import PLUGINS
+
         own = {"host_group_vars", "ansible.builtin.host_group_vars"}
         enabled = set(self._configured.get("vars_enabled", ())) - own
         return bool(enabled) or any(any(path.glob("*.py")) for path in PLUGINS.folders("vars"))
@@ -135,7 +153,8 @@ class PlaybookReader:
         """Return the playbooks, and connect to the hosts of the first play at the same time."""
         from provision.runner.connections.preconnect import preconnect
 
-        if self._has_vars_plugins():  # they may change how hosts are reached
+        # Vars plugins may change how hosts are reached.
+        if self._may_have_plugins() and self._has_vars_plugins():
             return self.playbooks()
         with preconnect(self._paths[0], self._first, inventory, options, pool):
             return self.playbooks()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -121,3 +122,17 @@ def test_ctrl_c_reports_the_progress_and_how_to_continue(
     assert (
         error == "aborted; finished: n1; not finished: n2; run the same command again to continue"
     )
+
+
+def test_play_starts_to_connect_before_it_imports_jinja(tmp_path: Path) -> None:
+    (tmp_path / "site.yml").write_text("- hosts: all\n")
+    python = [sys.executable, "-X", "importtime"]
+    result = subprocess.run(
+        [*python, "-m", "provision", "play", "-c", "local", "-i", "a,", "site.yml"],
+        cwd=tmp_path,
+        env={"HOME": str(tmp_path), "PATH": os.environ["PATH"]},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert result.stderr.index("provision.transport.ssh") < result.stderr.index("jinja2")
