@@ -62,7 +62,6 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
         if code_quality is None and not os.environ.get("GITHUB_ACTIONS"):
             return command(*arguments, problems=None, **options)
         from provision import report
-        from provision.playbook.errors import IgnoredKeyword
 
         with report.problems(code_quality) as problems:
             return command(*arguments, problems=problems, **options)

@@ -13,13 +13,13 @@ from typing import Any
 
 from provision.cluster import consul_tls
 from provision.cluster.cluster import Cluster
+from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.operation import Operation
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plays import PlaybookFailed, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.swarm.autolock import wait_for_managers
-from provision.cluster.verify import build_probe_image
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Event, RunFinished, Subscriber, TaskStarted

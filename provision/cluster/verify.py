@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.images.probe import build_probe_image
 from provision.cluster.status import (
     Explanations,
     Fault,
@@ -18,11 +19,8 @@ from provision.cluster.status import (
     node_rows,
     note_stopped,
 )
-from provision.errors import ProvisionError
 from provision.transport.pool import SessionPool
-from provision.transport.session import Sessions
-from provision.verify.checks.base import ClusterView, Finding
-from provision.verify.checks.overlay import without_image
+from provision.verify.checks.base import Finding
 from provision.verify.nodes import UnreachableNodes
 
 if TYPE_CHECKING:
@@ -92,15 +90,3 @@ def verify(
         )
         image.result()
         return verdict
-
-
-def build_probe_image(cluster: Cluster, view: ClusterView, sessions: Sessions) -> list[Finding]:
-    """Build the image of the overlay check on nodes that lack it. Return a finding per failure."""
-    missing = without_image(view)
-    if missing and not all(finding.unreachable for finding in missing):
-        from provision.cluster.plays import run_playbooks
-
-        with suppress(ProvisionError):
-            run_playbooks(cluster, ["verify"], sessions=sessions)
-        missing = without_image(view)
-    return missing

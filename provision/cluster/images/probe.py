@@ -1,0 +1,23 @@
+"""The small image with which `provision verify` checks the overlay network."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from provision.cluster.cluster import Cluster
+from provision.errors import ProvisionError
+from provision.transport.session import Sessions
+from provision.verify.checks.base import ClusterView, Finding
+from provision.verify.checks.overlay import without_image
+
+
+def build_probe_image(cluster: Cluster, view: ClusterView, sessions: Sessions) -> list[Finding]:
+    """Build the image of the overlay check on nodes that lack it. Return a finding per failure."""
+    missing = without_image(view)
+    if missing and not all(finding.unreachable for finding in missing):
+        from provision.cluster.plays import run_playbooks
+
+        with suppress(ProvisionError):
+            run_playbooks(cluster, ["verify"], sessions=sessions)
+        missing = without_image(view)
+    return missing
