@@ -22,11 +22,11 @@ from provision.machines.proxies import apt_options, with_proxies
 Result = TypeVar("Result")
 
 _CHUNK = 1 << 18
-_PLENTY_OF_MEMORY = 6 << 30
+_MIN_MEMORY_FOR_TMPFS = 6 << 30
 
 # mmdebstrap mounts /dev/shm into its temporary folder, and could empty it after a failure if both
 # were the host's. The private file system also disappears if the build is killed.
-_MOUNT_MEMORY = 'mount -t tmpfs tmpfs /dev/shm && TMPDIR=/dev/shm exec "$@"'
+_MOUNT_TMPFS = 'mount -t tmpfs tmpfs /dev/shm && TMPDIR=/dev/shm exec "$@"'
 
 # Debian 12 would install all of Perl only to move these folders to /usr.
 _MERGE_USR = """
@@ -137,9 +137,9 @@ def build_root(
 
 def _in_memory(command: list[str]) -> list[str]:
     """Return a command that keeps its temporary files in memory, if this machine allows it."""
-    prefix = ["unshare", "--mount", "sh", "-c", _MOUNT_MEMORY, "sh"]
+    prefix = ["unshare", "--mount", "sh", "-c", _MOUNT_TMPFS, "sh"]
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    if "TMPDIR" in os.environ or memory < _PLENTY_OF_MEMORY or not shutil.which("unshare"):
+    if "TMPDIR" in os.environ or memory < _MIN_MEMORY_FOR_TMPFS or not shutil.which("unshare"):
         return command
     trial = subprocess.run([*prefix, "true"], capture_output=True, check=False)
     return command if trial.returncode else [*prefix, *command]

@@ -81,7 +81,7 @@ class Plugins:
             return None
         except Exception as error:  # noqa: BLE001 - for example, the collection removed the plugin
             raise TemplateError(str(error)) from None
-        return plugin and _adapt(kind, plugin.j2_function, _marked)
+        return plugin and _adapt(kind, plugin.j2_function, _mark_trusted)
 
     def lookup(self, name: str) -> Function | None:
         """Return a function that runs a lookup from the user's folders or a collection, or None.
@@ -251,7 +251,7 @@ def _run_lookup(
 
 
 class _Markers:
-    """Passes undefined values through a lookup as ansible-core's markers, which fail on use.
+    """Pass undefined values through a lookup as ansible-core's markers, which fail on use.
 
     ansible-core would fail on a returned marker even if the template never uses it, so markers
     are taken out of the results before it sees them.
@@ -342,7 +342,7 @@ def _plain(value: Any) -> Any:
     return without_marks(finalize(value))
 
 
-def _marked(value: Any) -> Any:
+def _mark_trusted(value: Any) -> Any:
     """Return plain data with ansible-core's mark on the user's own text.
 
     Plugins can evaluate the user's text as an expression. Text from nodes gets no such mark.

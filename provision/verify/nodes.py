@@ -126,7 +126,7 @@ class AgentNodes:
             if more_sessions
             else {}
         )
-        self._latest: dict[tuple[str, str], tuple[float, dict[str, Any]]] = {}
+        self._shared_results: dict[tuple[str, str], tuple[float, dict[str, Any]]] = {}
 
     def run(self, node: str, command: str, stdin: str = "") -> Answer:
         arguments = {
@@ -198,7 +198,7 @@ class AgentNodes:
         with lender.borrowed() if lender else nullcontext(self._sessions) as sessions:
             if reason := self._unreachable.reason(node):
                 raise Unreachable(reason, host=node)
-            began, result = self._latest.get(key, (asked_at, {}))
+            began, result = self._shared_results.get(key, (asked_at, {}))
             if began > asked_at:
                 return result
             try:
@@ -211,7 +211,7 @@ class AgentNodes:
                 self._unreachable.note(node, error.message)
                 raise Unreachable(error.message, host=node) from None
             if shared:
-                self._latest[key] = (began, result)
+                self._shared_results[key] = (began, result)
             return result
 
 
