@@ -43,7 +43,7 @@ def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[s
         package = packages.installed(request.name)
         if package and request.satisfied_by(package.version):
             present.append(request)
-        elif not package and _provided(task, packages, request):
+        elif not package and _is_provided(task, packages, request):
             continue
         elif package or not task.args["only_upgrade"]:
             missing.append(request)
@@ -63,7 +63,7 @@ def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[s
     return steps
 
 
-def _provided(task: ModuleTask, packages: dpkg.Packages, request: dpkg.Request) -> bool:
+def _is_provided(task: ModuleTask, packages: dpkg.Packages, request: dpkg.Request) -> bool:
     """Return whether an installed package provides this purely virtual package."""
     if request.relation or request.name not in packages.providers:
         return False
@@ -95,7 +95,7 @@ def _check_satisfiable(task: ModuleTask, missing: List[dpkg.Request]) -> None:
 
 def _mark_manual(task: ModuleTask, names: List[str]) -> None:
     """Mark packages as manually installed, so that autoremove keeps them."""
-    automatic = dpkg.automatic()
+    automatic = dpkg.auto_installed_names()
     names = [name for name in names if name.partition(":")[0] in automatic]
     if names:
         task.run(["apt-mark", "-qq", "manual", *names], env=aptget.ENVIRONMENT)

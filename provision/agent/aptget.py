@@ -21,19 +21,19 @@ ENVIRONMENT = {
 }
 
 LISTS = "/var/lib/apt/lists"
-_STAMP = "/var/lib/apt/periodic/update-success-stamp"
+_UPDATE_STAMP_FILE = "/var/lib/apt/periodic/update-success-stamp"
 _LOCKS = (
     "/var/lib/dpkg/lock-frontend",
     "/var/lib/dpkg/lock",
     LISTS + "/lock",
     "/var/cache/apt/archives/lock",
 )
-_INSTALLING = ("install", "build-dep", "upgrade", "dist-upgrade")
-_POLICY = "/usr/sbin/policy-rc.d"
+_INSTALL_COMMANDS = ("install", "build-dep", "upgrade", "dist-upgrade")
+_POLICY_RC_FILE = "/usr/sbin/policy-rc.d"
 # Not compiled in advance: a task whose packages are installed needs none of them.
-_LOCKED = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
+_LOCK_ERROR = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
 _ERROR_LINE = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch"
-_PLANNED = r"(?m)^(Inst|Remv|Purg) (\S+)(?: \[([^\]]*)\])?(?: \((\S+))?"
+_SIMULATED_STEP = r"(?m)^(Inst|Remv|Purg) (\S+)(?: \[([^\]]*)\])?(?: \((\S+))?"
 
 
 class Planned(NamedTuple):
@@ -59,7 +59,7 @@ def run(
         ModuleFailed: it failed. The message contains apt's own error lines, and the result
             contains all output.
     """
-    if words[0] in _INSTALLING:
+    if words[0] in _INSTALL_COMMANDS:
         need_lists(task)
     command = ["apt-get", "-q", "-y", "-o", f"DPkg::Lock::Timeout={lock_timeout}"]
     deadline = time.monotonic() + lock_timeout
@@ -73,7 +73,7 @@ def run(
             _finish_interrupted(task, options)
             continue
         # apt waits for dpkg's lock itself, but not for the lock of the package lists.
-        if not re.search(_LOCKED, completed.stderr) or time.monotonic() >= deadline:
+        if not re.search(_LOCK_ERROR, completed.stderr) or time.monotonic() >= deadline:
             break
         time.sleep(1)
     raise task.fail(
@@ -131,23 +131,23 @@ def _hint(text: str) -> str:
         return "apt-cache policy NAME on the node lists the versions there are"
     if re.search(r"404 +Not Found|Failed to fetch", text):
         return "the package lists may be out of date: set update_cache=true; or the mirror is down"
-    if re.search(_LOCKED, text):
+    if re.search(_LOCK_ERROR, text):
         holder = lock_holder(_LOCKS) or "another apt or dpkg is running"
         return f"{holder}; set lock_timeout to wait longer"
     return ""
 
 
-def planned(output: str) -> List[Planned]:
+def parse_simulation(output: str) -> List[Planned]:
     """Return the steps in the output of ``apt-get --simulate``."""
     out = []
-    for action, name, old, new in re.findall(_PLANNED, output):
+    for action, name, old, new in re.findall(_SIMULATED_STEP, output):
         out.append(Planned(action, name, old or None, new or None))
     return out
 
 
 def fetched_at() -> int:
     """Return when the package lists were last fetched, in seconds since the epoch, or 0."""
-    for path in (_STAMP, LISTS):
+    for path in (_UPDATE_STAMP_FILE, LISTS):
         try:
             if path == LISTS and not has_lists():
                 continue
@@ -202,8 +202,8 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
         if completed.rc == 0 and "W: Failed to fetch" not in completed.stderr:
             # apt-get keeps the modification time if nothing changed, but cache_valid_time needs it.
             os.utime(LISTS)
-            if os.path.exists(_STAMP):
-                os.utime(_STAMP)
+            if os.path.exists(_UPDATE_STAMP_FILE):
+                os.utime(_UPDATE_STAMP_FILE)
             return _lists() != before
         if attempt < retries:
             time.sleep(min(2**attempt, max_delay))
@@ -216,7 +216,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
 
 
 @contextmanager
-def policy(status: Optional[int]) -> Iterator[None]:
+def temporary_policy_rc(status: Optional[int]) -> Iterator[None]:
     """Answer invoke-rc.d through policy-rc.d while packages are installed.
 
     Parameters:
@@ -226,20 +226,20 @@ def policy(status: Optional[int]) -> Iterator[None]:
         yield
         return
     previous = None
-    if os.path.lexists(_POLICY):
-        previous = _POLICY + ".provision"
-        os.rename(_POLICY, previous)
+    if os.path.lexists(_POLICY_RC_FILE):
+        previous = _POLICY_RC_FILE + ".provision"
+        os.rename(_POLICY_RC_FILE, previous)
     try:
-        handle = os.open(_POLICY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755)
+        handle = os.open(_POLICY_RC_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755)
         os.write(handle, f"#!/bin/sh\nexit {int(status)}\n".encode())
         os.fchmod(handle, 0o755)  # nosec B103 # programs run it
         os.close(handle)
         yield
     finally:
-        if os.path.lexists(_POLICY):
-            os.unlink(_POLICY)
+        if os.path.lexists(_POLICY_RC_FILE):
+            os.unlink(_POLICY_RC_FILE)
         if previous:
-            os.rename(previous, _POLICY)
+            os.rename(previous, _POLICY_RC_FILE)
 
 
 def known_names(task: ModuleTask) -> List[str]:

@@ -14,8 +14,8 @@ from typing import Any, Dict, List, Optional, Tuple
 from provision.agent import modules
 from provision.agent.spec import Spec
 
-LEGACY = "ansible.legacy"
-INTERNAL = ("foreign", "probe")
+LEGACY_COLLECTION = "ansible.legacy"
+INTERNAL_MODULES = ("foreign", "probe")
 """Modules in the agent's own folder, for other parts of provision. Playbooks cannot name them."""
 ALIASES = {"systemd_service": "systemd", "yum": "dnf", "dnf5": "dnf"}
 """Further names of modules, repeated here because reading them would import all modules."""
@@ -42,7 +42,7 @@ def load_module(name: str) -> Any:
     Raises:
         UnknownModule: there is no such module.
     """
-    if name in INTERNAL:
+    if name in INTERNAL_MODULES:
         return importlib.import_module("provision.agent." + name)
     if name.startswith("_") or name not in _names():
         raise UnknownModule(name)
@@ -69,6 +69,6 @@ def resolve(name: str) -> Optional[str]:
     """
     collection, _, called = name.rpartition(".")
     short = ALIASES.get(called, called)
-    if short in module_names() and collection in ("", LEGACY, spec(short).collection):
+    if short in module_names() and collection in ("", LEGACY_COLLECTION, spec(short).collection):
         return short
     return None

@@ -15,7 +15,7 @@ from provision.agent.task import ModuleFailed
 STATUS = "/var/lib/dpkg/status"
 EXTENDED_STATES = "/var/lib/apt/extended_states"
 
-_WANTED = frozenset({"Package", "Status", "Version", "Architecture", "Provides", "Section"})
+_USED_FIELDS = frozenset({"Package", "Status", "Version", "Architecture", "Provides", "Section"})
 _cache: Dict[str, Tuple[Tuple[int, int], "Packages"]] = {}
 
 
@@ -113,14 +113,14 @@ def packages(path: str = STATUS) -> Packages:
             tuple(re.findall(r"(?:^|,)\s*([^\s,(]+)", fields.get("Provides", ""))),
             fields.get("Section", ""),
         )
-        for fields in stanzas(text, _WANTED)
+        for fields in stanzas(text, _USED_FIELDS)
         if "Package" in fields
     )
     _cache[path] = (key, recorded)
     return recorded
 
 
-def automatic(path: str = EXTENDED_STATES) -> "set[str]":
+def auto_installed_names(path: str = EXTENDED_STATES) -> "set[str]":
     """Return the names of the packages that apt installed as dependencies."""
     try:
         with open(path, encoding="utf-8", errors="replace") as file:

@@ -13,16 +13,16 @@ from provision.agent import safe_path, temporary_files
 from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed, ModuleTask
 
-SHOWN_IN_DIFF = 100 * 1024
+MAX_DIFF_SIZE = 100 * 1024
 """The largest file in bytes whose content appears in a diff."""
 
-ADVISED = 8 << 20
+WRITEBACK_SIZE = 8 << 20
 """The number of bytes of streamed content to write to disk at a time."""
 
-ELSEWHERE = "/tmp"
+FALLBACK_TEMP_FOLDER = "/tmp"
 """The folder for temporary files if the file's own folder is not writable."""
 
-_IRREPLACEABLE = (errno.EACCES, errno.EBUSY, errno.EPERM, errno.EXDEV)
+_CANNOT_REPLACE_ERRNOS = (errno.EACCES, errno.EBUSY, errno.EPERM, errno.EXDEV)
 
 ALGORITHMS = ("md5", "sha1", "sha224", "sha256", "sha384", "sha512")
 """The digests that modules support."""
@@ -97,7 +97,7 @@ def diff_text(content: Optional[bytes]) -> str:
         return ""
     if b"\0" in content[:8192]:
         return f"(binary, {len(content)} bytes, sha1 {sha1(content)})\n"
-    if len(content) > SHOWN_IN_DIFF:
+    if len(content) > MAX_DIFF_SIZE:
         return f"({len(content)} bytes, sha1 {sha1(content)})\n"
     return content.decode("utf-8", "replace")
 
@@ -206,8 +206,8 @@ def replace(
                 _write(content, file)
                 file.flush()
                 if check:
-                    beside = os.path.dirname(temporary) != ELSEWHERE
-                    folder = os.path.dirname(path) if beside else ELSEWHERE
+                    beside = os.path.dirname(temporary) != FALLBACK_TEMP_FOLDER
+                    folder = os.path.dirname(path) if beside else FALLBACK_TEMP_FOLDER
                     check(os.path.join(folder, os.path.basename(temporary)))
                 if (uid, gid) != (-1, -1):
                     os.fchown(file.fileno(), uid, gid)
@@ -219,9 +219,9 @@ def replace(
 
 
 def _folder_for_temporary(name: str, unsafe_writes: bool) -> str:
-    """Return the file's own folder, or ELSEWHERE if only the file itself can be written."""
+    """Return the file's own folder, or the fallback if only the file itself can be written."""
     folder = os.path.dirname(name)
-    return ELSEWHERE if unsafe_writes and not os.access(folder, os.W_OK) else folder
+    return FALLBACK_TEMP_FOLDER if unsafe_writes and not os.access(folder, os.W_OK) else folder
 
 
 def _write(content: Union[bytes, "os.PathLike[str]", str, Iterable[bytes]], file: BinaryIO) -> None:
@@ -245,7 +245,7 @@ def _write_pieces(pieces: Iterable[bytes], file: BinaryIO) -> None:
     for piece in pieces:
         file.write(piece)
         end += len(piece)
-        if end - start >= ADVISED:
+        if end - start >= WRITEBACK_SIZE:
             os.posix_fadvise(file.fileno(), start, end - start, os.POSIX_FADV_DONTNEED)
             start = end
 
@@ -254,7 +254,7 @@ def _move(temporary: str, path: str, unsafe_writes: bool) -> None:
     try:
         os.replace(temporary, path)
     except OSError as error:
-        if not unsafe_writes or error.errno not in _IRREPLACEABLE:
+        if not unsafe_writes or error.errno not in _CANNOT_REPLACE_ERRNOS:
             raise
         import shutil
 
@@ -284,13 +284,13 @@ def existing_parent(task: ModuleTask, path: str) -> bool:
     return False
 
 
-SMALL = 1 << 20
+MAX_BUILTIN_SHA1_SIZE = 1 << 20
 """Size up to which Python's own SHA-1 is faster than loading OpenSSL, which takes 5 ms."""
 
 
 def sha1(content: bytes) -> str:
     """Return the hex digest of bytes."""
-    if len(content) < SMALL:
+    if len(content) < MAX_BUILTIN_SHA1_SIZE:
         try:
             from _sha1 import sha1 as own  # type: ignore[import-not-found]
         except ImportError:  # a Python may be built without it
@@ -305,7 +305,7 @@ def sha1(content: bytes) -> str:
 def sha1_of_file(path: str) -> str:
     """Return the hex digest of a file's content. Raises OSError."""
     with open(path, "rb") as file:
-        if os.fstat(file.fileno()).st_size < SMALL:
+        if os.fstat(file.fileno()).st_size < MAX_BUILTIN_SHA1_SIZE:
             return sha1(file.read())
         import hashlib
 

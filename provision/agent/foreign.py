@@ -20,7 +20,7 @@ from provision.agent import loader, process
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-KEPT = 30 * 24 * 3600
+MAX_UNUSED_SECONDS = 30 * 24 * 3600
 """Seconds to keep a module's folder after its last use."""
 PREFIX = "modules-"
 
@@ -101,13 +101,13 @@ def _folder(task: ModuleTask) -> Tuple[Optional[str], Optional[str]]:
                 return final, None
         except OSError:
             pass
-    scratch = loader.scratch(task.blob)
+    scratch = loader.unpack_temporary(task.blob)
     return scratch, scratch
 
 
 def _is_intact(path: str, checksum: str) -> bool:
     if path not in _intact or not os.path.isdir(path):
-        if not loader.intact(path, checksum):
+        if not loader.is_intact(path, checksum):
             return False
         _intact.add(path)
     try:
@@ -121,7 +121,10 @@ def _prune(parent: str) -> None:
     for name in os.listdir(parent):
         path = os.path.join(parent, name)
         try:
-            unused = name.startswith(PREFIX) and os.stat(path).st_mtime < time.time() - KEPT
+            unused = (
+                name.startswith(PREFIX)
+                and os.stat(path).st_mtime < time.time() - MAX_UNUSED_SECONDS
+            )
         except OSError:
             continue
         if unused:

@@ -28,7 +28,7 @@ def environment(args: Mapping[str, Any]) -> Dict[str, str]:
     return {"GIT_SSH_COMMAND": command, "GIT_TERMINAL_PROMPT": "0", "LC_ALL": "C.UTF-8"}
 
 
-def _plain(url: str) -> str:
+def _normalize_url(url: str) -> str:
     """Return the path for a file: URL, because both name the same repository."""
     return re.sub("^file://", "", url.strip())
 
@@ -133,7 +133,7 @@ class Repository:
         if present.rc != 0:
             self.git("remote", "add", self.remote, self.url)
             return True
-        if _plain(present.stdout) == _plain(self.url):
+        if _normalize_url(present.stdout) == _normalize_url(self.url):
             return False
         self.git("remote", "set-url", self.remote, self.url)
         return True

@@ -14,7 +14,7 @@ STREAMED_SIZE = 4 << 20
 CHUNK = 1 << 20
 MAX_WAITING_CHUNKS = 8
 """How many chunks may wait for the module. The channel's window then stops the sender."""
-QUIET = 5.0
+STALL_SECONDS = 5.0
 """Seconds without progress after which ``feed`` calls ``waiting``."""
 
 
@@ -37,7 +37,7 @@ class IncomingContent:
             self._room.put(None)
         self._unwanted = False
 
-    def feed(self, chunk: bytes, waiting: Callable[[], None], quiet: float = QUIET) -> None:
+    def feed(self, chunk: bytes, waiting: Callable[[], None], quiet: float = STALL_SECONDS) -> None:
         """Add the next bytes. Block while too many chunks are waiting.
 
         Parameters:

@@ -59,7 +59,7 @@ def unsupported(features: Iterable[Feature]) -> str:
     return " or ".join(filter(None, [", ".join(purposes[:-1]), purposes[-1]]))
 
 
-def has(feature: Feature, root: str = "/", release: Optional[str] = None) -> bool:
+def has_feature(feature: Feature, root: str = "/", release: Optional[str] = None) -> bool:
     """Return whether the kernel provides a feature, built in or as a module.
 
     Parameters:
@@ -78,7 +78,7 @@ def has(feature: Feature, root: str = "/", release: Optional[str] = None) -> boo
     )
 
 
-def lacking(root: str = "/", release: Optional[str] = None) -> List[Feature]:
+def missing_features(root: str = "/", release: Optional[str] = None) -> List[Feature]:
     """Return the features that the kernel certainly lacks.
 
     A container only sees the kernel's modules if /lib/modules is mounted. Otherwise, a feature only
@@ -90,7 +90,7 @@ def lacking(root: str = "/", release: Optional[str] = None) -> List[Feature]:
     return [
         feature
         for feature in FEATURES
-        if not has(feature, root, release)
+        if not has_feature(feature, root, release)
         and (listed or any(feature.option + "=m" not in config for config in configs))
     ]
 
@@ -111,7 +111,7 @@ class Survey(NamedTuple):
 def survey() -> Survey:
     """Examine the running kernel."""
     boot = _lines("/", "proc/sys/kernel/random/boot_id")
-    names = [feature.name for feature in lacking()]
+    names = [feature.name for feature in missing_features()]
     return Survey(platform.release(), boot[0] if boot else "", names)
 
 
@@ -176,4 +176,4 @@ def service_hints(spec: Mapping[str, Any]) -> List[str]:
 
 
 def _lacks(name: str) -> bool:
-    return any(feature.name == name for feature in lacking())
+    return any(feature.name == name for feature in missing_features())

@@ -26,13 +26,13 @@ import zlib
 from typing import List, Optional, Tuple
 
 MAGIC = "\nPROVISION-AGENT-1"
-KEPT = 3
+MAX_OLD_PAYLOADS = 3
 """How many payloads of other versions of the controller are kept."""
-IN_USE = 3600
+IN_USE_SECONDS = 3600
 """How many seconds after an agent's start its payload counts as in use."""
 
 
-def say(status: str, detail: str = "") -> None:
+def send_status(status: str, detail: str = "") -> None:
     os.write(1, ("%s %s %s\n" % (MAGIC, status, detail)).encode("utf-8", "replace"))
 
 
@@ -48,7 +48,7 @@ def checksum(root: str) -> str:
     return "%08x" % (value & 0xFFFFFFFF)
 
 
-def ours(path: str, denied: int) -> bool:
+def is_private(path: str, denied: int) -> bool:
     """Return whether this user owns the directory, and others lack these permissions."""
     try:
         info = os.lstat(path)
@@ -57,8 +57,8 @@ def ours(path: str, denied: int) -> bool:
     return (info.st_mode & (0o170000 | denied)) == 0o040000 and info.st_uid == os.geteuid()
 
 
-def intact(path: str, expected: str) -> bool:
-    return ours(path, 0o077) and checksum(path) == expected
+def is_intact(path: str, expected: str) -> bool:
+    return is_private(path, 0o077) and checksum(path) == expected
 
 
 def cache_directory() -> Optional[str]:
@@ -76,7 +76,7 @@ def cache_directory() -> Optional[str]:
         os.makedirs(path, 0o700)
     except OSError:  # it exists, or cannot exist
         pass
-    return path if ours(path, 0o022) else None
+    return path if is_private(path, 0o022) else None
 
 
 def receive() -> bytes:
@@ -120,7 +120,7 @@ def install(data: bytes, final: str, expected: str) -> None:
     try:
         os.rename(path, final)
     except OSError:
-        if intact(final, expected):
+        if is_intact(final, expected):
             remove(path)
         else:
             os.rename(final, path + "-broken")
@@ -144,11 +144,13 @@ def prune(parent: str) -> None:
     count = 0
     for used, name in sorted(payloads, reverse=True):
         count += name.startswith("agent-")
-        if used < time.time() - IN_USE and (count > KEPT or name.startswith("tmp-agent-")):
+        if used < time.time() - IN_USE_SECONDS and (
+            count > MAX_OLD_PAYLOADS or name.startswith("tmp-agent-")
+        ):
             remove(os.path.join(parent, name))
 
 
-def scratch(data: bytes) -> str:
+def unpack_temporary(data: bytes) -> str:
     """Unpack the payload to a temporary directory, which the agent removes when it ends."""
     failure = OSError()
     for parent in (None, "/var/tmp", "/dev/shm", "/run"):
@@ -163,22 +165,22 @@ def load(name: str, expected: str) -> Tuple[str, Optional[str]]:
     """Return the directory with the code, and the directory to remove at the end, if any."""
     parent = cache_directory()
     final = parent and os.path.join(parent, "agent-" + name)
-    if final and intact(final, expected):
+    if final and is_intact(final, expected):
         try:
             os.utime(final, None)
         except OSError:
             pass
         return final, None
-    say("need")
+    send_status("need")
     data = receive()
     if final:
         try:
             install(data, final, expected)
-            if intact(final, expected):
+            if is_intact(final, expected):
                 return final, None
         except OSError:
             pass
-    path = scratch(data)
+    path = unpack_temporary(data)
     return path, path
 
 
@@ -192,9 +194,9 @@ def start(name: str, expected: str) -> None:
         sys.path.insert(0, path)
         from provision.agent import main
     except Exception as error:  # noqa: BLE001 - the controller reports the error
-        say("error", "%s: %s" % (type(error).__name__, error))
+        send_status("error", "%s: %s" % (type(error).__name__, error))
         return
-    say("have")
+    send_status("have")
     main.main(temporary)
 
 

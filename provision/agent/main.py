@@ -24,9 +24,9 @@ from provision.agent.incoming import CHUNK, STREAMED_SIZE, IncomingContent
 from provision.agent.spec import ArgumentError
 from provision.agent.task import ModuleFailed, ModuleTask
 
-HOLD = 0.005
+FLUSH_DELAY = 0.005
 """How many seconds a frame may wait for the next one."""
-FULL = 32768
+FLUSH_SIZE = 32768
 """The number of buffered bytes at which frames are sent without waiting."""
 
 
@@ -56,7 +56,7 @@ class Outbox:
             more: another frame follows soon, so this one may wait for it.
         """
         with self._lock:
-            if len(self._waiting) + len(frame) >= FULL:
+            if len(self._waiting) + len(frame) >= FLUSH_SIZE:
                 self._write()
                 self._write_out(memoryview(frame))
                 return
@@ -69,7 +69,7 @@ class Outbox:
     def _flush(self) -> None:
         while True:
             self._waits.wait()
-            time.sleep(HOLD)
+            time.sleep(FLUSH_DELAY)
             self._waits.clear()
             with self._lock:
                 self._write()
@@ -87,9 +87,9 @@ class Outbox:
 
 
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
-BROKEN = 256
+MAX_BROKEN_CHAINS = 256
 """How many broken chains are remembered. Delegated tasks of several hosts can interleave."""
-ALARM_AGAIN = 5.0
+ALARM_INTERVAL = 5.0
 """Seconds after which the alarm is repeated, in case a module has caught the first one."""
 
 
@@ -138,7 +138,7 @@ class Agent:
         self._scratch = scratch
         self._alarm = Alarm()
         self._queue: queue.Queue[Tuple[Dict[str, Any], Blob]] = queue.Queue()
-        self._broken_chains: Deque[int] = collections.deque(maxlen=BROKEN)
+        self._broken_chains: Deque[int] = collections.deque(maxlen=MAX_BROKEN_CHAINS)
 
     def serve(self) -> None:
         """Send the hello, then serve requests until the channel closes. Does not return."""
@@ -253,7 +253,7 @@ def execute(
     try:
         try:
             if timeout:
-                signal.setitimer(signal.ITIMER_REAL, timeout, ALARM_AGAIN)
+                signal.setitimer(signal.ITIMER_REAL, timeout, ALARM_INTERVAL)
             return _run_module(message, blob, emit)
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
@@ -360,7 +360,7 @@ def claim_stdio() -> Tuple[int, int]:
     return requests, replies
 
 
-def settle() -> None:
+def prepare_process() -> None:
     """Set up what modules rely on: working directory, umask, locale, and a PATH with sbin.
 
     The working directory is where the login or the local agent started, or the user's home if that
@@ -379,7 +379,7 @@ def settle() -> None:
 
 def main(scratch: Optional[str] = None) -> None:
     requests, replies = claim_stdio()
-    settle()
+    prepare_process()
     Agent(requests, replies, scratch).serve()
 
 

@@ -13,13 +13,13 @@ from typing import Callable, Dict, Iterator, List, Mapping, Optional, Set, Tuple
 CHUNK = 65536
 POLL_FIRST, POLL_LAST = 0.01, 0.2
 """Seconds between checks whether the program has ended while its pipes stay open."""
-DRAIN = 0.05
+DRAIN_TIMEOUT = 0.05
 """Seconds without output after which the pipes of an ended program are abandoned.
 
 A background process may keep them open.
 """
 
-QUIET = 2.0
+SHOW_PROGRAM_AFTER = 2.0
 """Seconds without output after which the program's name appears in the live output."""
 
 _running: Set[int] = set()
@@ -105,7 +105,7 @@ def _communicate(
     child: subprocess.Popen[bytes], stdin: bytes, emit: Callable[[str], None], name: str
 ) -> Tuple[_Capture, _Capture]:
     captures = (_Capture(emit), _Capture(emit))
-    quiet_until: Optional[float] = time.monotonic() + QUIET
+    quiet_until: Optional[float] = time.monotonic() + SHOW_PROGRAM_AFTER
     with selectors.DefaultSelector() as selector:
         for pipe, capture in zip((child.stdout, child.stderr), captures):
             assert pipe is not None
@@ -116,7 +116,7 @@ def _communicate(
         pause, ended = POLL_FIRST, False
         # Do not wait for stdin alone: a program may exit without reading all of it.
         while any(key.data is not None for key in selector.get_map().values()):
-            ready = selector.select(DRAIN if ended else pause)
+            ready = selector.select(DRAIN_TIMEOUT if ended else pause)
             for key, _ in ready:
                 if key.data is None:
                     stdin = _feed(selector, child, stdin)

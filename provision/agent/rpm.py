@@ -48,7 +48,7 @@ def installed(task: ModuleTask, root: str = "/") -> List[Package]:
     return sorted(package for package in packages if package.name != "gpg-pubkey")
 
 
-def planned(output: str, present: List[Package]) -> Tuple[List[str], List[str]]:
+def parse_transaction(output: str, present: List[Package]) -> Tuple[List[str], List[str]]:
     """Read the table that dnf prints before a transaction.
 
     Returns:

@@ -21,7 +21,7 @@ from typing import Iterator, List, Optional
 
 from provision.agent.task import ModuleFailed
 
-MOST_LINKS = 40
+MAX_LINKS = 40
 """The most links that one path may contain, as in the kernel."""
 
 
@@ -75,7 +75,7 @@ def resolve(path: str) -> str:
         ModuleFailed: it contains another user's link.
     """
     path = os.path.join(os.getcwd(), path)
-    for _ in range(MOST_LINKS):
+    for _ in range(MAX_LINKS):
         try:
             with pinned(path) as file:
                 return os.readlink(file)
@@ -146,7 +146,7 @@ def _open(path: str, follow: bool) -> int:
 
 def _walk(start: int, path: str, follow: bool, links: int) -> int:
     """Open a path one component at a time, and check each link on the way."""
-    if links > MOST_LINKS:
+    if links > MAX_LINKS:
         raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), path)
     names = [name for name in path.split("/") if name not in ("", ".")]
     opened: List[int] = [os.open("/", os.O_PATH) if path.startswith("/") else os.dup(start)]

@@ -8,7 +8,7 @@ from typing import Any, Dict, List, Mapping, Optional
 from provision.agent import process
 from provision.agent.task import ModuleFailed
 
-ENABLED = "/sys/fs/selinux/enforce"
+ENFORCE_FILE = "/sys/fs/selinux/enforce"
 ATTRIBUTE = "security.selinux"
 PARTS = ("seuser", "serole", "setype", "selevel")
 """The parameters, in the order of a context's parts."""
@@ -17,7 +17,7 @@ POLICY = "_default"
 
 def context_of(path: str, follow: bool = False) -> Optional[str]:
     """Return ``user:role:type:level``, or None if there is none."""
-    if not os.path.exists(ENABLED):
+    if not os.path.exists(ENFORCE_FILE):
         return None
     try:
         context = os.getxattr(path, ATTRIBUTE, follow_symlinks=follow)

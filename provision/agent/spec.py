@@ -161,7 +161,7 @@ class Spec(NamedTuple):
                 )
 
 
-def _shortens(short: str, word: str) -> bool:
+def _is_abbreviation(short: str, word: str) -> bool:
     """Return whether ``short`` is ``word`` without some letters, as "src" is of "source"."""
     rest = iter(word)
     return word[:1] == short[:1] and all(letter in rest for letter in short)
@@ -170,7 +170,7 @@ def _shortens(short: str, word: str) -> bool:
 def _closest(word: str, names: List[str]) -> List[str]:
     import difflib  # takes 3 ms, and only mistakes need it
 
-    short = [name for name in names if len(name) > 2 and _shortens(name, word)]
+    short = [name for name in names if len(name) > 2 and _is_abbreviation(name, word)]
     if short:
         return [max(short, key=len)]
     return difflib.get_close_matches(word, names, n=1)

@@ -19,7 +19,15 @@ _SUFFIXES = (
     ".device",
     ".swap",
 )
-ENABLED = ("enabled", "enabled-runtime", "alias", "static", "indirect", "generated", "transient")
+ENABLED_STATES = (
+    "enabled",
+    "enabled-runtime",
+    "alias",
+    "static",
+    "indirect",
+    "generated",
+    "transient",
+)
 
 
 class Systemd:
@@ -166,7 +174,7 @@ def _enable(
         # For units that were generated from an init script, only is-enabled tells.
         output = manager.control("is-enabled", unit).stdout.split()
         state = output[-1] if output else ""
-    is_enabled = state in ENABLED
+    is_enabled = state in ENABLED_STATES
     # A static unit cannot be enabled or disabled. Enabling a unit that is only enabled until the
     # next boot is a change.
     wanted_change = is_enabled != enabled or (enabled and state == "enabled-runtime")

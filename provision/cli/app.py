@@ -111,7 +111,7 @@ def run(arguments: list[str]) -> int:
         error.show()
         return error.exit_code
     except click.ClickException as error:
-        _show_error(*_explained(error))
+        _show_error(*_explain_usage_error(error))
         return error.exit_code
     except ProvisionError as error:
         message = options.addressed(error.render(ansible_layout=options.ansible_errors))
@@ -136,11 +136,11 @@ def _show_error(message: str, hint: str | None = None, label: str = "error:") ->
     text = message if hint is None else f"{message}\nhint: {hint}"
     text = clean(f"{label} {text}")
     if sys.stderr.isatty():
-        text = wrapped(text, shutil.get_terminal_size().columns)
+        text = wrap_lines(text, shutil.get_terminal_size().columns)
     click.echo(click.style(label, fg="red") + text.removeprefix(label), err=True)
 
 
-def wrapped(text: str, width: int) -> str:
+def wrap_lines(text: str, width: int) -> str:
     """Wrap lines between words, except inside commands in backticks and indented lines."""
     import textwrap  # Only errors need it.
 
@@ -155,7 +155,7 @@ def wrapped(text: str, width: int) -> str:
     return "\n".join(lines)
 
 
-def _explained(error: click.ClickException) -> tuple[str, str | None]:
+def _explain_usage_error(error: click.ClickException) -> tuple[str, str | None]:
     """Return click's message in this program's style, and a hint."""
     context = error.ctx if isinstance(error, click.UsageError) else None
     hint = f"run `{context.command_path} --help` to see the usage" if context else None

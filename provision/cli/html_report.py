@@ -35,7 +35,7 @@ def html_option(function: F) -> F:
         ctx = click.get_current_context()
         with report.html(html, ctx.command_path) as record:
             settings(ctx).record = record
-            with _ending(record, settings(ctx)):
+            with _record_result(record, settings(ctx)):
                 result = function(*args, **options)
                 record.exit_code = int(result or 0)
             return result
@@ -50,7 +50,7 @@ def html_option(function: F) -> F:
 
 
 @contextmanager
-def _ending(record: CommandRecord, common: Settings) -> Iterator[None]:
+def _record_result(record: CommandRecord, common: Settings) -> Iterator[None]:
     """Record the result of a command, and the state of the cluster unless it was interrupted."""
     try:
         yield

@@ -16,7 +16,7 @@ from provision.errors import UsageError
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
 
-_NEW = {"nodes": 3, "cpus": 2, "memory": 2048}
+_DEFAULT_SETTINGS = {"nodes": 3, "cpus": 2, "memory": 2048}
 
 _COMMENTS = {
     "managers": "Swarm managers and Consul servers; use an odd number",
@@ -83,7 +83,7 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
         name = name or settings(ctx).named
         names = [name] if name else [folder or DEFAULT_CLUSTER, settings(ctx).cluster]
         cluster = next(filter(None, map(_existing_cluster, names)), None)
-        declared = _settings_of(cluster) if cluster else {"name": names[0], **_NEW}
+        declared = _settings_of(cluster) if cluster else {"name": names[0], **_DEFAULT_SETTINGS}
         _write(FILE, _declaration(declared))
         click.echo(f"editors can use its JSON Schema, {SCHEMA}")
     for path, source in copies.items():
@@ -148,7 +148,7 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     from provision.cluster.project_file import stored_variables
     from provision.cluster.servers import destination
     from provision.cluster.shape import default_managers
-    from provision.machines.registry import lasting_options
+    from provision.machines.registry import effective_options
     from provision.machines.releases import is_codename
 
     shape = cluster.shape.as_created()
@@ -167,7 +167,7 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     if driver not in ("docker", "static"):
         values["driver"] = driver
     # Omit options that depend on this machine, such as the address of its Docker Engine.
-    local_options = lasting_options(driver, {})
+    local_options = effective_options(driver, {})
     values["driver_options"] = {
         key: value
         for key, value in cluster.driver_options.items()

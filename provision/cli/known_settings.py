@@ -190,7 +190,7 @@ SETTINGS = (
 
 # Settings for parts of Ansible that provision does not have, such as temporary files on nodes and
 # polling. They are ignored without a warning.
-_IRRELEVANT = {
+_IRRELEVANT_BY_SECTION = {
     "defaults": """agnostic_become_prompt command_warnings cow_selection cowpath
         cowsay_enabled_stencils executable internal_poll_interval local_tmp localhost_warning
         module_compression nocows pipelining poll_interval remote_tmp retry_files_save_path
@@ -200,7 +200,9 @@ _IRRELEVANT = {
         transfer_method usetty""",
     "inventory": "enable_plugins",
 }
-_IRRELEVANT_KEYS = {(section, key) for section, keys in _IRRELEVANT.items() for key in keys.split()}
+_IRRELEVANT_KEYS = {
+    (section, key) for section, keys in _IRRELEVANT_BY_SECTION.items() for key in keys.split()
+}
 _IRRELEVANT_SECTIONS = (
     "galaxy", "netconf_connection", "paramiko_connection", "persistent_connection",
 )  # fmt: skip

@@ -193,14 +193,14 @@ def remove(ctx: click.Context, /, node: str, force: bool, yes: bool, timeout: fl
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cluster.nodes.removal import remove, tidy
+    from provision.cluster.nodes.removal import remove, update_consul
     from provision.cluster.operation import Operation
 
     with operation(ctx, Operation, complete=False) as work:
         target = work.cluster.node(node)
         _confirm_loss([f"{target.name}: its machine with all its volumes"], yes=yes)
         remove(work, target, force=force, wait=timeout)
-        tidy(work)
+        update_consul(work)
 
 
 @command.command("replace")

@@ -199,11 +199,11 @@ def command(
         listing.show(reader.playbooks(), hosts=list_hosts, tasks=list_tasks, tags=list_tags)
         return 0
     values.update(passwords(values))
-    from provision.cluster.workspace import owed_handlers
+    from provision.cluster.workspace import pending_handlers_file
     from provision.transport.pool import SessionPool
 
     values["verbosity"] = common.verbosity
-    values["owed_handlers"] = owed_handlers(sources)
+    values["pending_handlers"] = pending_handlers_file(sources)
     options = _options(values, vault, _ask_step if step else None, configured)
     if flush_cache:
         _flush_cache(options, inventory)
@@ -325,7 +325,7 @@ def _options(values: dict[str, Any], vault: Any, step: Any, configured: AnsibleS
         start_at_task=values["start_at_task"],
         force_handlers=values["force_handlers"],
         error_on_missing_handler=configured.get("error_on_missing_handler", True),
-        pending_handlers=values["owed_handlers"],
+        pending_handlers=values["pending_handlers"],
         resume_handlers=values["resume_handlers"],
         exit_on_change=values["exit_on_change"],
         remote_user=values["user"],

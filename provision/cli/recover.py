@@ -95,9 +95,9 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     removed. Refuses if it belongs to the current swarm, or to another one.
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.recover import bring_back
+    from provision.cluster.swarm.recover import reset_discarded_manager
 
     confirm(f"Discard the swarm state on {node}?", yes=yes)
     with operation(ctx, SwarmOperation, complete=False) as work:
-        bring_back(work, work.cluster.node(node))
+        reset_discarded_manager(work, work.cluster.node(node))
     steps([("provision bootstrap swarm", "join it to the swarm")])

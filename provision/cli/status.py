@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from provision.cli.context import Settings
     from provision.cluster.status import Status
 
-_REFRESH = 2.0
+_REFRESH_INTERVAL = 2.0
 """Seconds between two updates with --watch."""
 
 
@@ -48,7 +48,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
                 _show(current, settings(ctx))
             if not watch:
                 return code
-            time.sleep(_REFRESH)
+            time.sleep(_REFRESH_INTERVAL)
     except KeyboardInterrupt:
         if not watch:
             raise

@@ -20,7 +20,7 @@ from provision.playbook.model import Node, Role, Settings, Task, walk
 from provision.playbook.search import find_task_file
 from provision.runner.actions.background import refuse_action
 
-_PARTS = ("tasks_from", "vars_from", "defaults_from", "handlers_from")
+_ROLE_FILE_PARAMS = ("tasks_from", "vars_from", "defaults_from", "handlers_from")
 
 
 @dataclass(slots=True)
@@ -113,7 +113,7 @@ class SyntaxCheck:
     def _check_role(self, task: Task, base: Path) -> None:
         name = str(task.args.get("name") or task.args.get("role"))
         parts: dict[str, Any] = {
-            part: str(task.args[part]) for part in _PARTS if task.args.get(part)
+            part: str(task.args[part]) for part in _ROLE_FILE_PARAMS if task.args.get(part)
         }
         if not self._is_new(name, tuple(parts.items()), task.role):
             return

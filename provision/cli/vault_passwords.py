@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 
 _DEFAULT_ID = "default"
-_ASK = "prompt"
+_PROMPT_SOURCE = "prompt"
 
 
 def vault_options(function: F) -> F:
@@ -81,7 +81,7 @@ def vault_from(
         sources.append((name if "@" in vault_id else _DEFAULT_ID, source))
     sources += [(_DEFAULT_ID, file) for file in vault_files]
     if ask_vault_pass:
-        sources.append((_DEFAULT_ID, _ASK))
+        sources.append((_DEFAULT_ID, _PROMPT_SOURCE))
     if not sources:
         return None
     from provision.inventory.vault import Vault
@@ -90,7 +90,7 @@ def vault_from(
 
 
 def _password(name: str, source: str) -> str:
-    if source == _ASK:
+    if source == _PROMPT_SOURCE:
         label = "Vault password" + ("" if name == _DEFAULT_ID else f" ({name})")
         return str(click.prompt(label, hide_input=True))
     return password_from(source, "vault", name)

@@ -28,7 +28,7 @@ from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
 
-SETTLE = 60.0
+SETTLE_TIMEOUT = 60.0
 """Seconds until the checks of a new cluster have to pass. Elections and gossip take time."""
 
 PARTS: dict[str, Callable[[ClusterView], Sequence[Check]]] = {
@@ -40,7 +40,7 @@ of the same name."""
 
 CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
 
-ELECTION = "consul : Wait until there is a leader"
+ELECTION_TASK = "consul : Wait until there is a leader"
 """The first task of Consul's playbook that waits for an election."""
 
 
@@ -115,7 +115,7 @@ def bootstrap(
         parallel = not changed and cluster.shape.autolock is None and not check
         if "consul" not in parts:
             work.consul_started.set()
-        with _declared(work, changed):
+        with _declare_with_rollback(work, changed):
             run_phases(phases(parts, parallel=parallel), work)
         if not check:
             cluster.project.store_variables(cluster.store)
@@ -144,7 +144,7 @@ def form_consul(work: Work, output: PhaseOutput) -> None:
     """Form the Consul cluster."""
 
     def note_election(event: Event) -> None:
-        if isinstance(event, TaskStarted) and event.path == ELECTION:
+        if isinstance(event, TaskStarted) and event.path == ELECTION_TASK:
             work.consul_started.set()
 
     try:
@@ -221,14 +221,14 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
         # The first servers are voters from the start, so autopilot's report would only take time.
         checks = [check for check in checks if check is not consul.autopilot]
     with ThreadPoolExecutor(len(checks), thread_name_prefix="check") as pool:
-        results = [pool.submit(check.settle, view, SETTLE) for check in checks]
+        results = [pool.submit(check.settle, view, SETTLE_TIMEOUT) for check in checks]
         try:
             for check, result in zip(checks, results, strict=True):
                 output.say("", f"waiting: {check.description}")
                 if findings := result.result():
                     lines = "".join(f"\n  {finding}" for finding in findings)
                     raise MachineError(
-                        f"{part} is set up, but does not work after {SETTLE:g} s:{lines}",
+                        f"{part} is set up, but does not work after {SETTLE_TIMEOUT:g} s:{lines}",
                         hint="run `provision verify` to check the whole cluster",
                     )
         finally:
@@ -244,7 +244,7 @@ def _save_unlock_key(work: Work, *, failed: bool) -> None:
 
 
 @contextmanager
-def _declared(work: Work, changed: Mapping[str, Any]) -> Iterator[None]:
+def _declare_with_rollback(work: Work, changed: Mapping[str, Any]) -> Iterator[None]:
     """Declare new values of the shape, and restore the old ones if no node has applied them."""
     cluster = work.cluster
     cluster.require_machines()
@@ -255,13 +255,13 @@ def _declared(work: Work, changed: Mapping[str, Any]) -> Iterator[None]:
     try:
         yield
     finally:
-        if cluster.shape != previous and (work.check or not _applied(work.runs)):
+        if cluster.shape != previous and (work.check or not _may_be_applied(work.runs)):
             cluster.shape = previous
             cluster.save()
             consul_tls.ensure(cluster)
 
 
-def _applied(runs: Sequence[RunFinished]) -> bool:
+def _may_be_applied(runs: Sequence[RunFinished]) -> bool:
     """Return whether nodes may have the declared values.
 
     They do not if a playbook failed before it changed anything.

@@ -21,7 +21,7 @@ AUTHORITY_DAYS = 3650
 LEAF_DAYS = 365
 
 # Certificates become valid before their creation, because the clocks of machines differ.
-_BACKDATED = timedelta(hours=1)
+_CLOCK_SKEW_MARGIN = timedelta(hours=1)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -145,7 +145,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - _BACKDATED)
+        .not_valid_before(now - _CLOCK_SKEW_MARGIN)
         .not_valid_after(now + timedelta(days=days))
     )
 

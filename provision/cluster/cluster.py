@@ -17,7 +17,7 @@ from provision.cluster.shape import Shape
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import ClusterSpec, Driver, Endpoint
-from provision.machines.registry import get_driver, lasting_options
+from provision.machines.registry import effective_options, get_driver
 from provision.machines.state import check_types
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
@@ -118,7 +118,7 @@ class Cluster:
         Raises:
             UsageError: a driver does not exist or does not work on this machine.
         """
-        options = lasting_options(driver_name, options)
+        options = effective_options(driver_name, options)
         driver = driver_of(shape, driver_name, options)
         if problems := driver.check():
             raise UsageError(

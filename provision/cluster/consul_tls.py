@@ -81,13 +81,13 @@ def issue(
         authority = certificates.new_authority(name)
         files.write(write, files.authority, authority)
     client = files.read(files.client)
-    if client is None or renew or not _fresh(client, authority):
+    if client is None or renew or not _is_current(client, authority):
         files.write(write, files.client, certificates.new_client(authority, f"{name} operator"))
     issued = []
     for server, addresses in servers.items():
         names = server_names(server, addresses, datacenter)
         pair = files.read(files.server(server))
-        is_valid = pair is not None and _fresh(pair, authority) and pair.names == set(names)
+        is_valid = pair is not None and _is_current(pair, authority) and pair.names == set(names)
         if renew or not is_valid:
             files.write(write, files.server(server), certificates.new_peer(authority, names))
             issued.append(server)
@@ -152,5 +152,5 @@ def _datacenter(cluster: Cluster) -> str:
     return str({**variables, **cluster.variables}.get("consul_datacenter", DATACENTER))
 
 
-def _fresh(pair: Pair, authority: Pair) -> bool:
+def _is_current(pair: Pair, authority: Pair) -> bool:
     return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)

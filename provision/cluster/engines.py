@@ -26,11 +26,11 @@ _filtered: set[tuple[str, int]] = set()
 
 TIMEOUT = 60.0
 """Seconds for one response."""
-PROMPT = 10.0
+QUICK_TIMEOUT = 10.0
 """Seconds for a response that needs no work, such as ``/version``."""
 
 # Ends when either side closes its connection. Clients of an Engine never close only one direction.
-_BRIDGE = """
+_BRIDGE_SCRIPT = """
 import os, socket, threading
 engine = socket.socket(socket.AF_UNIX)
 engine.connect("/var/run/docker.sock")
@@ -51,7 +51,7 @@ while True:
 
 
 @contextmanager
-def refusals(host: str | None = None) -> Iterator[None]:
+def engine_errors(host: str | None = None) -> Iterator[None]:
     """Convert errors of the Engine's client to errors of provision.
 
     Parameters:
@@ -98,7 +98,7 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
     for node in sorted(cluster.nodes, key=lambda node: node.swarm != "manager"):
         try:
             engine = engine_of(cluster, node.name)
-            with refusals():
+            with engine_errors():
                 swarm = engine.get("/info").get("Swarm") or {}
         except (Unreachable, TaskFailed) as error:
             reasons.append(f"{node.name}: {error.message}")
@@ -115,7 +115,9 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
     )
 
 
-def get_over_tls(cluster: Cluster, node: str, path: str, timeout: float = PROMPT) -> dict[str, Any]:
+def get_over_tls(
+    cluster: Cluster, node: str, path: str, timeout: float = QUICK_TIMEOUT
+) -> dict[str, Any]:
     """Send a GET request to a node's Engine over TLS, as `docker` does, and return the response.
 
     Raises:
@@ -157,7 +159,7 @@ def _over_ssh(cluster: Cluster, node: str) -> Engine:
     client = shutil.which("ssh")
     if client is None:
         raise UsageError("there is no ssh client on this machine")
-    bridge = ["python3", "-S", "-E", "-c", _BRIDGE]
+    bridge = ["python3", "-S", "-E", "-c", _BRIDGE_SCRIPT]
     if cluster.endpoints[node].user != "root":
         bridge = ["sudo", "-n", *bridge]
     command = [client, "-F", str(cluster.store.ssh_config), "-o", "BatchMode=yes", node]

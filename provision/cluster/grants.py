@@ -23,7 +23,7 @@ from provision.located import dump_data
 from provision.machines import ssh_files
 from provision.machines.store import ClusterStore
 
-SPARES = 4
+SPARE_AUTHORITIES = 4
 
 RENEW_BEFORE = 30.0
 """Granting access again replaces a certificate that expires in fewer days than this."""
@@ -145,7 +145,7 @@ class Grants:
 
     def refill(self) -> None:
         """Create missing spare authorities. The nodes need the new file afterwards."""
-        for _ in range(SPARES - len(self._spare_authorities())):
+        for _ in range(SPARE_AUTHORITIES - len(self._spare_authorities())):
             identifier = secrets.token_hex(4)
             pair = certificates.new_authority(f"{self._store.name} guest {identifier}")
             # Write the key first, because a certificate without its key is useless.

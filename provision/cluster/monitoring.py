@@ -17,11 +17,11 @@ from provision.verify.checks import consul, monitoring
 from provision.verify.checks.base import NoAnswer, Node
 from provision.verify.checks.monitoring import Alert
 
-SETTLE = 120.0
+SETTLE_TIMEOUT = 120.0
 """Seconds until Prometheus has collected metrics from all nodes, which it does every 15 s."""
 
 
-COLLECTION = 20.0
+SCRAPE_TIMEOUT = 20.0
 """Seconds until metrics of a new target have been collected, on machines that are not busy."""
 
 
@@ -60,15 +60,16 @@ def install(work: ConsulOperation, node: str | None) -> Node:
         MachineError: Consul is not healthy (nothing was changed), or a playbook failed.
     """
     cluster = work.cluster
-    host = find(cluster, node) if node else _declared(cluster) or find(cluster, None)
+    host = find(cluster, node) if node else _saved_prometheus_node(cluster) or find(cluster, None)
     work.require(consul.CHECKS[:1])
     _declare(cluster.store, host)
     work.say(f"install exporters on all nodes, and Prometheus on {host.name}")
     work.play("monitoring")
-    if findings := monitoring.targets(host).settle(work.view, SETTLE):
+    if findings := monitoring.targets(host).settle(work.view, SETTLE_TIMEOUT):
         lines = "".join(f"\n  {finding}" for finding in findings)
         raise MachineError(
-            f"Prometheus is installed, but some metrics are missing after {SETTLE:g} s:{lines}",
+            f"Prometheus is installed, but some metrics are missing "
+            f"after {SETTLE_TIMEOUT:g} s:{lines}",
             hint="run `provision monitoring status` to see the metrics of all nodes",
         )
     return host
@@ -80,7 +81,7 @@ def prometheus_of(cluster: Cluster) -> Node:
     Raises:
         UsageError: the cluster has no monitoring.
     """
-    if (node := _declared(cluster)) is None:
+    if (node := _saved_prometheus_node(cluster)) is None:
         raise UsageError(
             f"cluster '{cluster.name}' has no monitoring",
             hint="run `provision monitoring install`",
@@ -100,7 +101,7 @@ def monitoring_status(workspace: Path, name: str) -> MonitoringStatus:
     try:
         with SessionPool() as sessions:
             view = cluster.view(sessions)
-            health = monitoring.collected_health(view, prometheus, COLLECTION)
+            health = monitoring.collected_health(view, prometheus, SCRAPE_TIMEOUT)
             alerts = monitoring.alerts(view, prometheus)
     except NoAnswer as error:
         hint = "run `provision monitoring install` to install it again, on this or another node"
@@ -108,7 +109,7 @@ def monitoring_status(workspace: Path, name: str) -> MonitoringStatus:
     return MonitoringStatus(prometheus, health, alerts)
 
 
-def _declared(cluster: Cluster) -> Node | None:
+def _saved_prometheus_node(cluster: Cluster) -> Node | None:
     """Return the node that is saved as the host of Prometheus."""
     name = _read_variables(cluster.store).get("monitoring_host")
     return find(cluster, str(name)) if name else None

@@ -18,10 +18,10 @@ from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check, ClusterView, NoAnswer, Node
 
-SETTLE = 90.0
+SETTLE_TIMEOUT = 90.0
 """Seconds that each check may take to pass after a change."""
 
-PATIENCE = 20.0
+PRECHECK_TIMEOUT = 20.0
 """Seconds that each check may take to pass before a change. An election may be in progress, and a
 leader may need 8 s to connect to a manager that has restarted."""
 
@@ -141,7 +141,7 @@ class Operation:
             MachineError: a check failed. Nothing was changed.
         """
         for check in checks:
-            if findings := check.settle(self.view, PATIENCE):
+            if findings := check.settle(self.view, PRECHECK_TIMEOUT):
                 raise MachineError(
                     f"{self.subject} is unhealthy: {'; '.join(map(str, findings))}",
                     hint=f"run `{self.repair_command}` to repair it; nothing was changed",
@@ -154,9 +154,11 @@ class Operation:
             MachineError: a check still fails.
         """
         for check in self.checks() if checks is None else checks:
-            if findings := check.settle(self.view, SETTLE):
+            if findings := check.settle(self.view, SETTLE_TIMEOUT):
                 lines = "".join(f"\n  {finding}" for finding in findings)
-                raise MachineError(f"{self.subject} is still unhealthy after {SETTLE:g} s:{lines}")
+                raise MachineError(
+                    f"{self.subject} is still unhealthy after {SETTLE_TIMEOUT:g} s:{lines}"
+                )
 
     def run(self, node: Node, script: str, *, stdin: str = "") -> str:
         """Run a shell script on a node as root, and return its output.
@@ -170,7 +172,7 @@ class Operation:
         return result.stdout
 
 
-_DATA = "/var/lib/consul"
+_DEFAULT_DATA_DIR = "/var/lib/consul"
 """The role's default for consul_data_dir."""
 
 
@@ -189,7 +191,7 @@ def data_directory(cluster: Cluster, node: Node) -> str:
     """Return Consul's data directory on a node, quoted for a shell."""
     inventory = cluster.inventory()
     hosts = inventory.match(node.name)
-    return shlex.quote(str(inventory.variables(hosts[0]).get("consul_data_dir", _DATA)))
+    return shlex.quote(str(inventory.variables(hosts[0]).get("consul_data_dir", _DEFAULT_DATA_DIR)))
 
 
 @dataclass(frozen=True, slots=True)

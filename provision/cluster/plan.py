@@ -11,7 +11,7 @@ from provision.cluster.cluster import Cluster, declared_shape
 from provision.cluster.plays import Changes, PlaybookFailed, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.shape import Shape
-from provision.cluster.swarm.restart import OUTDATED, RESTART
+from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, RESTART_HANDLER
 from provision.machines.driver import MachineSpec, MachineState
 from provision.machines.store import ClusterState, ClusterStore
 from provision.terminal import quantity
@@ -113,7 +113,11 @@ def _dry_run(
         recap = error.run.recap.items()
         failed = {name for name, tally in recap if tally.failed or tally.unreachable}
     for node in nodes:
-        tasks = [task for task in changes.by_host.get(node, ()) if task not in (OUTDATED, RESTART)]
+        tasks = [
+            task
+            for task in changes.by_host.get(node, ())
+            if task not in (CONFIG_CHECK_TASK, RESTART_HANDLER)
+        ]
         titles = list(dict.fromkeys(task.rpartition(" : ")[2] for task in tasks))
         if len(titles) > _SHOWN_TASKS:
             titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
@@ -121,7 +125,7 @@ def _dry_run(
             titles.append("more" if titles else "unknown; run `provision status` to see why")
         if titles:
             yield Change(verb, node, ", ".join(titles))
-        if OUTDATED in changes.by_host.get(node, ()):
+        if CONFIG_CHECK_TASK in changes.by_host.get(node, ()):
             yield Change("restart", node, "its Docker Engine, after its tasks moved to other nodes")
 
 
@@ -161,8 +165,8 @@ def compare(
         # In this order, each step keeps the quorum, and the command can be run again after it.
         changes += [Change("promote", n, "worker -> manager, Consul server") for n in promoted]
         changes += [Change("demote", n, "manager -> worker, Consul client") for n in demoted[::-1]]
-        changes += [Change("remove", n, _REMOVAL) for n in workers[::-1]]
-        changes += [Change("remove", n, f"demote, {_REMOVAL}") for n in managers[::-1]]
+        changes += [Change("remove", n, _REMOVAL_STEPS) for n in workers[::-1]]
+        changes += [Change("remove", n, f"demote, {_REMOVAL_STEPS}") for n in managers[::-1]]
         for n in leaving:  # A new node with the same name must not inherit them.
             after = after.with_availability(n, "active").with_labels(n, {})
     for machine, spec in planned.items():
@@ -175,7 +179,7 @@ def compare(
     return Plan(before, after, changes)
 
 
-_REMOVAL = "drain, leave swarm and Consul, destroy with its volumes"
+_REMOVAL_STEPS = "drain, leave swarm and Consul, destroy with its volumes"
 
 
 def _role(shape: Shape, spec: MachineSpec) -> str:

@@ -25,7 +25,7 @@ from provision.runner.options import RunOptions
 from provision.runner.run import run
 from provision.transport.session import Sessions
 
-LONGEST_TASK = 3600.0
+TASK_TIMEOUT = 3600.0
 """Seconds after which a task fails on a node that has not finished it, because other nodes wait."""
 CONTROLLER_FILES = (
     "consul_tls_files",
@@ -80,8 +80,8 @@ def run_playbooks(
         check=check,
         extra_vars={**_controller_files(inventory), **cluster.variables, **(variables or {})},
         limit=",".join(limit) or None,
-        pending_handlers=cluster.store.owed_handlers,
-        task_timeout=LONGEST_TASK,
+        pending_handlers=cluster.store.pending_handlers,
+        task_timeout=TASK_TIMEOUT,
     )
     failures = _Failures()
     finished = run(

@@ -10,7 +10,7 @@ from provision.cluster.bootstrap import bootstrap
 from provision.cluster.nodes.removal import forget, remove_from_clusters
 from provision.cluster.operation import Operation
 from provision.cluster.releases import with_release
-from provision.cluster.swarm.placement import MOVE
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.up import up
 from provision.errors import UsageError
 from provision.report.command_output import CommandOutput
@@ -24,7 +24,7 @@ def replace(
     output: CommandOutput,
     approve: Callable[[Sequence[str]], None],
     force: bool = False,
-    wait: float = MOVE,
+    wait: float = DRAIN_TIMEOUT,
     release: str | None = None,
 ) -> None:
     """Remove a node, create its machine again, and let it join the cluster.

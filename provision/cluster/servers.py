@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster, NoSuchCluster
-from provision.cluster.shape import FIRST_NAMED, Named
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named
 from provision.errors import DataError, MachineError, UsageError
 from provision.inventory import load_inventory
 from provision.machines.store import ClusterStore
@@ -22,7 +22,7 @@ from provision.verify.checks.base import ClusterView, Finding, Node
 _DESTINATION = re.compile(r"(?:(?P<user>[\w.][\w.-]*)@)?(?P<host>[\w][\w.-]*)(?::(?P<port>\d+))?")
 _HOST_NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?")
 _PUBLIC_KEY = re.compile(r"(ssh-ed25519 [A-Za-z0-9+/=]+)(?: .*)?")
-_CONNECT = (
+_SSH_OPTIONS = (
     "-o",
     "BatchMode=yes",
     "-o",
@@ -31,7 +31,7 @@ _CONNECT = (
     "StrictHostKeyChecking=accept-new",
 )
 _NO_PYTHON, _NO_ROOT = "no python3", "no root"
-_DESCRIBE = f"""cat /proc/sys/kernel/hostname
+_DESCRIBE_SCRIPT = f"""cat /proc/sys/kernel/hostname
 command -v python3 >/dev/null || echo {_NO_PYTHON}
 [ "$(id -u)" = 0 ] || sudo -n true 2>/dev/null || echo {_NO_ROOT}
 cat /etc/ssh/ssh_host_ed25519_key.pub 2>/dev/null || true"""
@@ -72,7 +72,7 @@ def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
         )
     return tuple(
         Named(name, index, "static", options=options)
-        for index, (name, options) in enumerate(servers, FIRST_NAMED)
+        for index, (name, options) in enumerate(servers, FIRST_NAMED_INDEX)
     )
 
 
@@ -111,7 +111,7 @@ def _address(machine: Named) -> tuple[str, str]:
     return machine.options.get("address", ""), machine.options.get("port") or "22"
 
 
-def misnamed(view: ClusterView, names: Sequence[str]) -> list[Finding]:
+def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
     """Return a finding for each server whose host name is not its name in the cluster.
 
     Swarm and Consul identify nodes by host name.
@@ -167,7 +167,9 @@ def _from_ssh(host: str, user: str | None, port: str | None) -> tuple[str, dict[
     """
     arguments = [*(["-p", port] if port else []), "--", f"{user}@{host}" if user else host]
     options = _endpoint_options(_ssh(["-G"], arguments))
-    name, *lines = _ssh(_CONNECT, arguments, f"sh -c {shlex.quote(_DESCRIBE)}").split("\n")
+    name, *lines = _ssh(_SSH_OPTIONS, arguments, f"sh -c {shlex.quote(_DESCRIBE_SCRIPT)}").split(
+        "\n"
+    )
     if not _HOST_NAME.fullmatch(name):
         raise MachineError(
             f"the host name {clean(name[:80])!r} is not valid for a node",

@@ -76,10 +76,10 @@ class Shape:
             raise UsageError(
                 f"a cluster cannot have {self.nodes} nodes", hint="set nodes to at least 1"
             )
-        if named and self.nodes >= FIRST_NAMED:
+        if named and self.nodes >= FIRST_NAMED_INDEX:
             raise UsageError(
                 f"a cluster with named machines cannot have {self.nodes} other nodes",
-                hint=f"set nodes to at most {FIRST_NAMED - 1}",
+                hint=f"set nodes to at most {FIRST_NAMED_INDEX - 1}",
             )
         if self.managers < 1:
             raise UsageError("a cluster needs a manager", hint="set managers to at least 1")
@@ -130,10 +130,10 @@ class Shape:
 
         An import stores numbered nodes as existing servers. This converts them back.
         """
-        created = [entry.index for entry in self.named if entry.index < FIRST_NAMED]
+        created = [entry.index for entry in self.named if entry.index < FIRST_NAMED_INDEX]
         if not created:
             return self
-        named = [entry for entry in self.named if entry.index >= FIRST_NAMED]
+        named = [entry for entry in self.named if entry.index >= FIRST_NAMED_INDEX]
         return self._reshaped([*self.counted, *created], named, self.managers)
 
     def without(self, index: int) -> Shape:
@@ -176,7 +176,7 @@ class Shape:
         indexes = (*numbers, *(entry.index for entry in named))
         if managers is None:
             managers = min(self.managers, len(indexes))
-            managers = _odd(managers) if len(indexes) < self.total else managers
+            managers = _round_down_to_odd(managers) if len(indexes) < self.total else managers
         if managers > len(indexes):
             raise _too_many_managers(managers, len(indexes))
         leaders = [index for index in indexes if index in self.manager_indexes][:managers]
@@ -262,7 +262,7 @@ def default_managers(nodes: int) -> int:
     return 3 if nodes >= 3 else 1
 
 
-def _odd(limit: int) -> int:
+def _round_down_to_odd(limit: int) -> int:
     """Return the largest odd number up to a limit."""
     return limit - (limit % 2 == 0)
 
@@ -291,7 +291,7 @@ def _too_many_managers(managers: int, nodes: int) -> UsageError:
     )
 
 
-FIRST_NAMED = 101
+FIRST_NAMED_INDEX = 101
 """The index of the first machine with a custom name. The address of a machine depends on its index,
 so this leaves addresses for new numbered nodes."""
 
@@ -332,7 +332,7 @@ def to_named(entry: Named | Mapping[str, Any]) -> Named:
 def add_named(present: Sequence[Named], new: Sequence[Named]) -> tuple[Named, ...]:
     """Add machines, or replace those with the same name. These keep their index."""
     named = {entry.name: entry for entry in present}
-    next_index = max((entry.index for entry in present), default=FIRST_NAMED - 1) + 1
+    next_index = max((entry.index for entry in present), default=FIRST_NAMED_INDEX - 1) + 1
     for entry in new:
         if entry.name in named:
             index = named[entry.name].index

@@ -155,7 +155,7 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
         authority = certificates.new_authority(f"provision {cluster.name}")
         files.write(cluster.store.write_file, files.authority, authority)
     client = files.read(files.client)
-    new_client = client is None or not _fresh(client, authority)
+    new_client = client is None or not _is_current(client, authority)
     if new_client:
         client = certificates.new_client(authority, f"{cluster.name} operator")
         files.write(cluster.store.write_file, files.client, client)
@@ -163,7 +163,7 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
     for machine in cluster.endpoints:
         names = server_names(cluster, machine)
         pair = files.read(files.server(machine))
-        is_valid = pair is not None and _fresh(pair, authority) and pair.names == set(names)
+        is_valid = pair is not None and _is_current(pair, authority) and pair.names == set(names)
         if not is_valid or machine in renew:
             pair = certificates.new_server(authority, names)
             files.write(cluster.store.write_file, files.server(machine), pair)
@@ -239,7 +239,7 @@ def _write_accepted(store: ClusterStore, files: TlsFiles, authority: Pair) -> No
     store.write_file(files.accepted, authority.certificate + grants.authorities())
 
 
-def _fresh(pair: Pair, authority: Pair) -> bool:
+def _is_current(pair: Pair, authority: Pair) -> bool:
     return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)
 
 

@@ -19,10 +19,10 @@ from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plan import Plan, plan_of
 from provision.cluster.plays import Changes, run_playbooks
 from provision.cluster.project_file import ProjectFile
-from provision.cluster.servers import misnamed, require_free
+from provision.cluster.servers import check_host_names, require_free
 from provision.cluster.shape import Shape
-from provision.cluster.swarm.placement import MOVE
-from provision.cluster.swarm.restart import OUTDATED, restart_outdated
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, restart_outdated
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
 from provision.machines.registry import choose_driver
@@ -98,7 +98,7 @@ def up(
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
     approve: Callable[[Plan], None] | None = None,
-    wait: float = MOVE,
+    wait: float = DRAIN_TIMEOUT,
 ) -> Up:
     """Create missing machines, and install Docker and Consul on all nodes.
 
@@ -144,7 +144,7 @@ def up(
         work = Work(plan, cluster, sessions, output, specs, wait, install)
         seconds = run_phases(phases(), work)
         cluster.project.store_variables(store)
-        return Up(cluster, work.machines, _joined(work) if install else (), seconds)
+        return Up(cluster, work.machines, _joined_nodes(work) if install else (), seconds)
 
 
 def remove_nodes(work: Work, output: PhaseOutput) -> None:
@@ -207,7 +207,9 @@ def connect(work: Work, output: PhaseOutput) -> None:
         return
     view = work.cluster.view(work.sessions)
     adopted = [entry.name for entry in work.cluster.shape.named if entry.driver == "static"]
-    if findings := view.for_each(view.nodes, view.check_connection) or misnamed(view, adopted):
+    if findings := view.for_each(view.nodes, view.check_connection) or check_host_names(
+        view, adopted
+    ):
         raise MachineError(
             "; ".join(map(str, findings)),
             hint="run `provision status` to see the machines, then `provision up` to continue",
@@ -229,7 +231,7 @@ def install(work: Work, output: PhaseOutput) -> None:
         # On existing nodes, the tasks of services have to move before Docker restarts.
         variables={"docker_restart": is_new, **work.cluster.variables},
     )
-    outdated = [host for host, tasks in changes.by_host.items() if OUTDATED in tasks]
+    outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]
     if outdated and not is_new:
         operation = SwarmOperation(
             work.cluster, work.sessions, lambda line: output.say("", line), [output]
@@ -239,7 +241,7 @@ def install(work: Work, output: PhaseOutput) -> None:
     output.result = f"{output.nodes}, {output.changes}"
 
 
-def _joined(work: Work) -> list[str]:
+def _joined_nodes(work: Work) -> list[str]:
     """Return the nodes that are already in the swarm with their final role."""
     view = work.cluster.view(work.sessions)
     # New nodes have not joined this swarm. Adopted servers may belong to another one.

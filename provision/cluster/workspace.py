@@ -20,7 +20,7 @@ from pathlib import Path
 from provision.errors import UsageError
 from provision.machines.places import (
     INVENTORY,
-    OWED_HANDLERS,
+    PENDING_HANDLERS_FILE,
     WORKSPACE,
     cluster_folder,
     cluster_names,
@@ -29,7 +29,7 @@ from provision.machines.places import (
 VARIABLE = "PROVISION_DIR"
 
 _PROJECTS = "projects"
-_SELECTED = "selected"
+_SELECTION_FILE = "selected"
 
 
 def workspace(cluster: str | None = None) -> Path:
@@ -77,14 +77,14 @@ def user_folder() -> Path:
 def selected_cluster() -> str | None:
     """Return the cluster that `provision use` selected."""
     try:
-        return (user_folder() / _SELECTED).read_text(encoding="utf-8").strip() or None
+        return (user_folder() / _SELECTION_FILE).read_text(encoding="utf-8").strip() or None
     except (OSError, UnicodeDecodeError):
         return None
 
 
 def select_cluster(name: str | None) -> None:
     """Set the cluster that commands use without ``--cluster``. None restores the default."""
-    file = user_folder() / _SELECTED
+    file = user_folder() / _SELECTION_FILE
     if name is None:
         file.unlink(missing_ok=True)
         return
@@ -181,7 +181,7 @@ def _user_name(number: int) -> str:
         return str(number)
 
 
-def owed_handlers(sources: Sequence[str]) -> Path:
+def pending_handlers_file(sources: Sequence[str]) -> Path:
     """Return the file with the notified handlers of an inventory that have not run yet.
 
     For a cluster, it is next to the inventory, so that both are removed together.
@@ -191,6 +191,6 @@ def owed_handlers(sources: Sequence[str]) -> Path:
     for name in cluster_names(root):
         folder = cluster_folder(root, name)
         if paths == [str(folder / INVENTORY)]:
-            return folder / OWED_HANDLERS
+            return folder / PENDING_HANDLERS_FILE
     digest = hashlib.sha256("\n".join(paths).encode()).hexdigest()[:16]
     return root / "handlers" / f"{digest}.jsonl"

@@ -17,7 +17,7 @@ from provision.compose.section import Section, text_of
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, location_of
 
-DATA = "\0data"
+CONTENT_KEY = "\0data"
 """The key that holds the content of a secret or config."""
 PROPAGATIONS = ("shared", "slave", "private", "rshared", "rslave", "rprivate")
 LAST_PORT = 65535
@@ -134,16 +134,18 @@ class LongForm:
             )
         file, variable = section.text("file"), section.text("environment")
         if file is not None:
-            entry[DATA] = source.read(_absolute(file, source.folder), section.location("file"))
+            entry[CONTENT_KEY] = source.read(
+                _absolute(file, source.folder), section.location("file")
+            )
         elif variable is not None:
             if variable not in self._variables:
                 raise DataError(
                     f"{section.name}: the variable {variable} is not set",
                     at=section.location("environment"),
                 )
-            entry[DATA] = str(self._variables[variable]).encode()
+            entry[CONTENT_KEY] = str(self._variables[variable]).encode()
         elif "content" in section:
-            entry[DATA] = (section.text("content") or "").encode()
+            entry[CONTENT_KEY] = (section.text("content") or "").encode()
         return entry
 
 

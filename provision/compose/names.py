@@ -16,11 +16,11 @@ from typing import Any
 
 from provision.agent.docker.stack_parts import VERSION_LABEL
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.compose.long_form import DATA
+from provision.compose.long_form import CONTENT_KEY
 from provision.compose.section import Section, without_none
 from provision.errors import DataError, Location, did_you_mean
 
-PREDEFINED = ("host", "bridge", "none", "nat")
+PREDEFINED_NETWORKS = ("host", "bridge", "none", "nat")
 _HASH_LENGTH = 10
 # For secrets and configs. Source: moby/swarmkit
 _MAX_NAME_LENGTH = 64
@@ -96,7 +96,7 @@ class Names:
         name = external_name(section, key)
         if name:
             return Stored(name, None)
-        data = section.raw(DATA)
+        data = section.raw(CONTENT_KEY)
         if data is None and "driver" not in section:
             raise DataError(
                 f"{section.name} has neither file, content nor environment, and is not external",

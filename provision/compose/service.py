@@ -20,7 +20,7 @@ from provision.compose.section import Section, without_none
 from provision.errors import DataError
 
 # Keys that a swarm ignores, and what to use instead
-IGNORED = {
+IGNORED_KEYS = {
     "build": "images are not built here; the image must exist",
     "cgroup_parent": "a swarm has no such setting",
     "cgroupns_mode": "a swarm has no such setting",
@@ -45,7 +45,7 @@ IGNORED = {
     "userns_mode": "a swarm has no such setting",
 }
 # Keys that are errors because the service would behave differently without them, with a hint
-REFUSED = {
+REFUSED_KEYS = {
     "cpu_quota": "use deploy.resources.limits.cpus",
     "cpu_shares": "use deploy.resources.limits.cpus",
     "cpus": "use deploy.resources.limits.cpus",
@@ -117,11 +117,13 @@ def service_spec(section: Section, name: str, names: Names, warnings: list[str])
 def _check_keys(section: Section, warnings: list[str]) -> None:
     for key in section.names():
         at = section.location(key)
-        if key in REFUSED:
-            raise DataError(f"{section.name}: a swarm has no '{key}'", at=at, hint=REFUSED[key])
-        if key in IGNORED and key in section:
-            warnings.append(f"{at}: {section.name}.{key} is ignored: {IGNORED[key]}")
-    section.allow_only((*_SUPPORTED, *IGNORED))
+        if key in REFUSED_KEYS:
+            raise DataError(
+                f"{section.name}: a swarm has no '{key}'", at=at, hint=REFUSED_KEYS[key]
+            )
+        if key in IGNORED_KEYS and key in section:
+            warnings.append(f"{at}: {section.name}.{key} is ignored: {IGNORED_KEYS[key]}")
+    section.allow_only((*_SUPPORTED, *IGNORED_KEYS))
 
 
 def _ports(section: Section) -> list[dict[str, Any]]:

@@ -10,7 +10,7 @@ from typing import Any
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.document import read_document
 from provision.compose.long_form import Source
-from provision.compose.names import PREDEFINED, Names, external_name
+from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
 from provision.errors import DataError, Location, UsageError
@@ -92,7 +92,7 @@ def _network(stack: str, key: str, networks: Section) -> dict[str, Any]:
     )  # fmt: skip
     existing = external_name(section, key)
     if existing:
-        return {"name": existing, "predefined": existing in PREDEFINED}
+        return {"name": existing, "predefined": existing in PREDEFINED_NETWORKS}
     name = section.text("name") or f"{stack}_{key}"
     body = without_none(
         Name=name,

@@ -13,7 +13,7 @@ from provision.located import VaultText
 def as_list(inventory: Inventory) -> dict[str, Any]:
     """Return the groups with their hosts and children, and the hosts' variables in ``_meta``."""
     hostvars = {
-        host.name: _plain(inventory.variables(host))
+        host.name: _json_value(inventory.variables(host))
         for host in inventory.hosts.values()
         if inventory.variables(host)
     }
@@ -58,16 +58,16 @@ def _visible_children(group: Group) -> list[Group]:
     return [child for child in group.children if child.name != "ungrouped" or child.hosts]
 
 
-def _plain(value: Any) -> Any:
+def _json_value(value: Any) -> Any:
     """Return a value for JSON. Encrypted text stays encrypted, under ``__ansible_vault``."""
     if isinstance(value, VaultText):
         return {"__ansible_vault": str(value)}
     if isinstance(value, str):
         return str(value)
     if isinstance(value, dict):
-        return {str(key): _plain(item) for key, item in value.items()}
+        return {str(key): _json_value(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(item) for item in value]
+        return [_json_value(item) for item in value]
     if value is None or isinstance(value, bool | int | float):
         return value
     return str(value)

@@ -19,10 +19,18 @@ WAKE_ALARM BLOCK_SUSPEND AUDIT_READ
 """
 NAMES = tuple(_NAMES.split())
 
-NEEDED = ("NET_ADMIN", "SYS_ADMIN", "SYS_CHROOT", "SETUID", "SETGID", "CHOWN", "DAC_OVERRIDE")
+REQUIRED_CAPABILITIES = (
+    "NET_ADMIN",
+    "SYS_ADMIN",
+    "SYS_CHROOT",
+    "SETUID",
+    "SETGID",
+    "CHOWN",
+    "DAC_OVERRIDE",
+)
 """Nodes need these capabilities to run systemd and Docker."""
 
-_WITHHELD = "SYS_TIME"
+_WITHHELD_CAPABILITY = "SYS_TIME"
 """Clocks have no namespace: a node with this capability could change the host's clock."""
 
 _DAEMON_PID_FILES = (Path("/run/docker.pid"), Path("/var/run/docker.pid"))
@@ -30,7 +38,9 @@ _DAEMON_PID_FILES = (Path("/run/docker.pid"), Path("/var/run/docker.pid"))
 
 def names(mask: int) -> list[str]:
     """Return the names of the capabilities that a node gets from a mask, without ``CAP_``."""
-    return [name for bit, name in enumerate(NAMES) if mask >> bit & 1 and name != _WITHHELD]
+    return [
+        name for bit, name in enumerate(NAMES) if mask >> bit & 1 and name != _WITHHELD_CAPABILITY
+    ]
 
 
 def seccomp_profile() -> Path:

@@ -52,7 +52,7 @@ def examine() -> list[Check]:
         ]
     checks += [image_source(), inotify(), ssh_client()]
     if checks[0].status != "ok" or _runs_here(engine):
-        checks.append(kernel_features("kernel", kernel.lacking()))
+        checks.append(kernel_features("kernel", kernel.missing_features()))
     checks += [hypervisor(*program) for program in HYPERVISORS]
     return checks
 
@@ -80,7 +80,7 @@ def privileges(engine: Engine) -> Check:
     if mask is None:
         return Check(name, "warn", "unknown until the first node starts")
     lacking = capabilities.missing(mask)
-    if needed := [name for name in capabilities.NEEDED if name in lacking]:
+    if needed := [name for name in capabilities.REQUIRED_CAPABILITIES if name in lacking]:
         return Check(
             name,
             "fail",

@@ -9,7 +9,7 @@ from pathlib import Path
 
 WORKSPACE = ".provision"
 INVENTORY = "inventory.yml"
-OWED_HANDLERS = "owed_handlers.jsonl"
+PENDING_HANDLERS_FILE = "owed_handlers.jsonl"
 
 
 def cluster_folder(root: Path, name: str) -> Path:

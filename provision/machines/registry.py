@@ -60,7 +60,7 @@ def get_driver(name: str, options: Mapping[str, str]) -> Driver:
     return cast(Driver, factory(options))
 
 
-def lasting_options(name: str, options: Mapping[str, str]) -> Mapping[str, str]:
+def effective_options(name: str, options: Mapping[str, str]) -> Mapping[str, str]:
     """Return a driver's options, including those that it would read from the environment.
 
     This keeps a cluster on the Docker Engine on which it was created, even if the user's

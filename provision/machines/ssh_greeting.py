@@ -11,10 +11,10 @@ from provision.transport.known_hosts import fingerprint as blob_fingerprint
 TIMEOUT = 5.0
 """Timeout in seconds for each step."""
 
-NEW_MACHINE = 15.0
+NEW_MACHINE_TIMEOUT = 15.0
 """Seconds to wait for the greeting of a machine that is still booting on a busy host."""
 
-_PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "rsa-sha2-512", "rsa-sha2-256")
+_PREFERRED_KEY_TYPES = ("ssh-ed25519", "ecdsa-sha2-nistp256", "rsa-sha2-512", "rsa-sha2-256")
 
 
 def ssh_problem(
@@ -58,7 +58,7 @@ def read_host_key(address: str, port: int) -> str:
         raise
     try:
         options = transport.get_security_options()
-        options.key_types = [kind for kind in _PREFERRED if kind in options.key_types]
+        options.key_types = [kind for kind in _PREFERRED_KEY_TYPES if kind in options.key_types]
         transport.start_client(timeout=TIMEOUT)
         key = transport.get_remote_server_key()
     except (SSHException, EOFError) as error:

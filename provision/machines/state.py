@@ -95,7 +95,7 @@ def _annotations(kind: Any) -> dict[str, Any]:
 def dump(state: ClusterState) -> str:
     """Return the state as indented JSON."""
     document = {"version": VERSION, **dataclasses.asdict(state)}
-    return json.dumps(document, indent=2, default=_plain) + "\n"
+    return json.dumps(document, indent=2, default=_json_value) + "\n"
 
 
 def load(text: str) -> ClusterState:
@@ -147,7 +147,7 @@ def _record(name: str, document: Mapping[str, Any]) -> MachineRecord:
     return MachineRecord(MachineSpec(**document["spec"]), load_endpoint(document["endpoint"]))
 
 
-def _plain(value: object) -> object:
+def _json_value(value: object) -> object:
     if isinstance(value, Path):
         return str(value)
     raise TypeError(f"{type(value).__name__} cannot be stored in the state file")

@@ -39,7 +39,7 @@ __all__ = ["ClusterState", "ClusterStore", "MachineRecord"]
 # A machine's name is NAME-node-N. It must be a valid host name, with at most 63 characters.
 _NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?")
 
-_IGNORED = ".gitignore"
+_GITIGNORE = ".gitignore"
 
 
 class ClusterStore:
@@ -75,7 +75,7 @@ class ClusterStore:
         self.known_hosts = self.directory / "known_hosts"
         self.ssh_config = self.directory / "ssh_config"
         self.inventory = self.directory / places.INVENTORY
-        self.owed_handlers = self.directory / places.OWED_HANDLERS
+        self.pending_handlers = self.directory / places.PENDING_HANDLERS_FILE
         self.secrets = self.directory / "group_vars" / "all" / "secrets.yml"
         self.imported = self.directory / "imported.json"
 
@@ -120,8 +120,8 @@ class ClusterStore:
                     self.remove()
                     with suppress(OSError):  # another cluster uses the folder by now
                         for folder in absent[1:]:
-                            if [entry.name for entry in folder.iterdir()] == [_IGNORED]:
-                                (folder / _IGNORED).unlink()
+                            if [entry.name for entry in folder.iterdir()] == [_GITIGNORE]:
+                                (folder / _GITIGNORE).unlink()
                             folder.rmdir()
 
     def read(self) -> ClusterState | None:
@@ -293,7 +293,7 @@ class ClusterStore:
         self.directory.chmod(0o700)
         # $PROVISION_DIR may be a folder that also contains other files of the user.
         folder = clusters.parent if clusters.parent.name == places.WORKSPACE else clusters
-        with suppress(FileExistsError), (folder / _IGNORED).open("x") as file:
+        with suppress(FileExistsError), (folder / _GITIGNORE).open("x") as file:
             file.write("# Private keys and tokens: never commit them.\n*\n")
 
     def _write(self, path: Path, text: str) -> None:

@@ -17,7 +17,7 @@ from provision.playbook.keywords import Level, keyword_hint, keywords_of
 from provision.playbook.model import Settings
 from provision.playbook.values import key_location, located_copy
 
-_REMOVED = {
+_REMOVED_ACTIONS = {
     "include": "use include_tasks, or import_tasks if the file name is known before the run",
 }
 _NAME_AND_REST = re.compile(r"\s*((?:\{\{.*?\}\}|\S)+)(.*)", re.DOTALL)
@@ -107,8 +107,8 @@ def _unknown_key_error(
 ) -> PlaybookError:
     place = key_location(data, key, at)
     word = str(key)
-    if word in _REMOVED:
-        return PlaybookError(f"'{word}' is not supported", at=place, hint=_REMOVED[word])
+    if word in _REMOVED_ACTIONS:
+        return PlaybookError(f"'{word}' is not supported", at=place, hint=_REMOVED_ACTIONS[word])
     if spec is None:
         return _unknown_module_error(word, catalog, place, keywords=tuple(keywords_of(level)))
     hint = keyword_hint(word, level)

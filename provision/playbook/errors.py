@@ -45,9 +45,9 @@ class ErrorCollector:
         if not self._is_new(error):
             return
         if isinstance(error, PlaybookErrors):
-            self.errors += [_single(error), *error.others]
+            self.errors += [_as_single_error(error), *error.others]
         else:
-            self.errors.append(_single(error))
+            self.errors.append(_as_single_error(error))
 
     def warn(self, *warnings: PlaybookError) -> None:
         """Report mistakes that make no task fail, not even if errors are not deferred."""
@@ -99,7 +99,7 @@ class ErrorCollector:
         return True
 
 
-def _single(error: DataError) -> PlaybookError:
+def _as_single_error(error: DataError) -> PlaybookError:
     if isinstance(error, PlaybookError) and not isinstance(error, PlaybookErrors):
         return error
     return PlaybookError(error.message, at=error.at, hint=error.hint)

@@ -19,7 +19,7 @@ from provision.templating.plugins import PLUGINS
 
 LIBRARY = "ansible.legacy"
 """The collection whose name stands for modules that belong to none."""
-_IGNORED = frozenset(
+_IGNORED_SUFFIXES = frozenset(
     {".bak", ".ini", ".md", ".orig", ".pyc", ".pyo", ".rst", ".swp", ".txt", ".yaml", ".yml"}
 )
 
@@ -254,7 +254,9 @@ def _files_by_name(folders: Sequence[Path]) -> dict[str, Path]:
     for folder in folders:
         if folder.is_dir():
             for file in sorted(folder.iterdir(), key=lambda path: (path.name[0] == "_", path)):
-                is_plugin = file.suffix not in _IGNORED and not file.name.startswith((".", "__"))
+                is_plugin = file.suffix not in _IGNORED_SUFFIXES and not file.name.startswith(
+                    (".", "__")
+                )
                 if is_plugin and file.is_file():
                     files.setdefault(file.stem.removeprefix("_"), file)
     return files

@@ -16,7 +16,7 @@ from provision.playbook.values import Reader
 Level = Literal["play", "role", "block", "task", "handler"]
 
 _SHARED: tuple[Level, ...] = ("play", "role", "block", "task", "handler")
-_INNER: tuple[Level, ...] = ("role", "block", "task", "handler")
+_LEVELS_BELOW_PLAY: tuple[Level, ...] = ("role", "block", "task", "handler")
 _TASK: tuple[Level, ...] = ("task", "handler")
 _PLAY: tuple[Level, ...] = ("play",)
 _BLOCK: tuple[Level, ...] = ("block",)
@@ -78,9 +78,9 @@ _INHERITED = (
         "delegate_facts",
         values.boolean,
         "Store facts for the host in delegate_to.",
-        levels=_INNER,
+        levels=_LEVELS_BELOW_PLAY,
     ),
-    _shared("delegate_to", values.text, "Run on this host instead.", levels=_INNER),
+    _shared("delegate_to", values.text, "Run on this host instead.", levels=_LEVELS_BELOW_PLAY),
     _shared("diff", values.boolean, "Turn the display of changes on or off."),
     _shared("environment", values.environment, "Environment variables for the modules."),
     _shared("ignore_errors", values.boolean, "Continue after a failure."),
@@ -98,7 +98,10 @@ _INHERITED = (
     _shared("throttle", values.integer, "The maximum number of hosts at the same time."),
     _shared("timeout", values.number, "Seconds after which a task is stopped and fails."),
     _shared(
-        "when", values.conditions, "Run only if all of these conditions are true.", levels=_INNER
+        "when",
+        values.conditions,
+        "Run only if all of these conditions are true.",
+        levels=_LEVELS_BELOW_PLAY,
     ),
     Keyword("vars", _SHARED, "Variables for everything inside.", values.variables, setting=True),
 )
@@ -212,7 +215,7 @@ _BY_LEVEL: dict[Level, dict[str, Keyword]] = {
 }
 
 
-_REMOVED = {
+_REMOVED_KEYWORDS = {
     "sudo": "use become: true",
     "sudo_user": "use become_user",
     "su": "use become: true and become_method: su",
@@ -222,8 +225,8 @@ _REMOVED = {
 
 def keyword_hint(word: str, level: Level) -> str | None:
     """Return a hint for a word that is not a keyword at this level, or None."""
-    if word in _REMOVED:
-        return _REMOVED[word]
+    if word in _REMOVED_KEYWORDS:
+        return _REMOVED_KEYWORDS[word]
     is_loop = word == "loop" or word.startswith("with_")
     if level == "block" and is_loop:
         return "move the tasks to a file, and loop over include_tasks"

@@ -183,7 +183,7 @@ class CallbackPlugins:
                 for host in event.hosts:
                     yield "v2_runner_on_start", self._host(host), task
             case events.MetaFinished() if event.path:
-                task = self._tasks.get(event.location) or _named(
+                task = self._tasks.get(event.location) or _playbook_object(
                     "task.Task", event.path, event.location
                 )
                 task.action = "meta"
@@ -223,7 +223,7 @@ class CallbackPlugins:
                 if event.result.get("ansible_job_id") and event.result.get("finished"):
                     yield f"v2_runner_on_async_{word}", finished
                 for name in event.notify:
-                    handler = _named("handler.Handler", name, None)
+                    handler = _playbook_object("handler.Handler", name, None)
                     yield "v2_playbook_on_notify", handler, event.host
                 if event.result.get("diff") and event.result.get("changed"):
                     yield "v2_on_file_diff", finished
@@ -285,7 +285,7 @@ def _start(task: Any, handler: bool) -> tuple[Any, ...]:
     return "v2_playbook_on_task_start", task, False
 
 
-def _named(kind: str, name: str, at: Location | None) -> Any:
+def _playbook_object(kind: str, name: str, at: Location | None) -> Any:
     """Return an object of a playbook with this name and place."""
     module, _, class_name = kind.partition(".")
     base = getattr(import_module(f"ansible.playbook.{module}"), class_name)
@@ -297,7 +297,7 @@ def _named(kind: str, name: str, at: Location | None) -> Any:
 
 
 def _play(name: str, hosts: Any, at: Location | None) -> Any:
-    play = _named("play.Play", name, at)
+    play = _playbook_object("play.Play", name, at)
     play.hosts = hosts
     return play
 
@@ -306,7 +306,7 @@ def _task(event: events.TaskStarted) -> Any:
     """Return a task with its keywords as written, but without arguments if it has ``no_log``."""
     source = event.task
     kind = "handler.Handler" if event.handler else _INCLUDES.get(event.module, "task.Task")
-    task = _named(kind, event.path, event.location)
+    task = _playbook_object(kind, event.path, event.location)
     task.no_log = event.no_log
     task.action = event.module
     task.connection = "ssh"

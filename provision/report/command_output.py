@@ -19,7 +19,7 @@ from provision.terminal import clean
 
 _RESULTS = {0: 0, 1: 0, 2: 1}
 """The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
-_PERMANENT = {"warning: ": "warning", "note: ": ""}
+_PERMANENT_PREFIXES = {"warning: ": "warning", "note: ": ""}
 """The prefixes of progress lines that stay visible, and their styles."""
 
 
@@ -185,7 +185,7 @@ class PhaseOutput:
         if self._recorder and line.startswith("warning: "):
             message = line.removeprefix("warning: ")
             self._recorder(events.Warned(message=f"{machine}: {message}" if machine else message))
-        if self._output.verbosity or line.startswith(tuple(_PERMANENT)):
+        if self._output.verbosity or line.startswith(tuple(_PERMANENT_PREFIXES)):
             self.write([_progress_line(machine, line)])
         else:
             self._detail = clean(f"{machine}: {line}" if machine else line)
@@ -304,7 +304,7 @@ def command_output(
 
 
 def _progress_line(machine: str, line: str) -> Line:
-    for prefix, style in _PERMANENT.items():
+    for prefix, style in _PERMANENT_PREFIXES.items():
         if line.startswith(prefix):
             line = line.removeprefix(prefix)
             return Line(f"{prefix}{machine}: {line}" if machine else f"{prefix}{line}", style)

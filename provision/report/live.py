@@ -35,7 +35,7 @@ _STYLES = {
 _MAX_HOSTS = 8
 # Seconds that a task runs before it is shown. Shorter tasks would only flicker.
 _SHOWN_AFTER = 0.5
-_REFRESH = 0.125
+_REFRESH_INTERVAL = 0.125
 
 
 class LiveScreen:
@@ -79,7 +79,7 @@ class LiveScreen:
 
     def _watch(self) -> None:
         """Redraw the table. It appears only once a task takes long."""
-        while not self._closed.wait(_REFRESH):
+        while not self._closed.wait(_REFRESH_INTERVAL):
             with self._lock:
                 if not self._live.is_started and self._slow_tasks(time.time()):
                     self._live.start()

@@ -24,7 +24,7 @@ from provision.runner.events import (
     TaskStarted,
 )
 
-LONGEST = 20
+MAX_TABLE_ROWS = 20
 """The number of tasks in the table."""
 SUFFIXES = (".json", ".html")
 _HEAD = f"{'seconds':>9}  {'share':>5}"
@@ -107,7 +107,7 @@ class Profile:
         ranked = sorted(slowest.items(), key=lambda entry: entry[1], reverse=True)
         lines += [
             self._line(duration, task, on_node)
-            for (_, task), (duration, on_node) in ranked[:LONGEST]
+            for (_, task), (duration, on_node) in ranked[:MAX_TABLE_ROWS]
         ]
         lines.append(f"{_HEAD}  {'on node':>7}  hosts (they waited for the rest of the run)")
         lines += [

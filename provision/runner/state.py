@@ -80,7 +80,7 @@ class RunState:
         self.loaded: dict[Any, Any] = {}
         self.extra_vars: Mapping[str, Any] = options.extra_vars
         sources = [str(source) for source in getattr(inventory, "sources", ())]
-        self.magic = magic.of_run(options, sources)
+        self.magic = magic.run_variables(options, sources)
         self.magic["hostvars"] = magic.HostVars(lambda: self.inventory.hosts, self.host_scope)
         self.workers = ThreadPoolExecutor(options.forks, thread_name_prefix="host")
         self._collected: dict[str, CollectedVariables] = {}
@@ -187,7 +187,7 @@ class RunState:
         if variables is None:
             entry = self.inventory.hosts.get(host)
             if entry is None and host in LOCAL_NAMES:  # it has the variables of `all`, too
-                entry = Host(host, vars=dict(magic.OF_LOCALHOST), implicit=True)
+                entry = Host(host, vars=dict(magic.LOCALHOST_VARIABLES), implicit=True)
             variables = self.inventory.variables(entry) if entry is not None else {}
             self._inventory_variables[host] = variables
         return variables
@@ -201,7 +201,9 @@ class RunState:
                 "inventory_hostname": host,
                 "inventory_hostname_short": host.split(".", 1)[0],
                 "group_names": self.inventory.group_names(entry) if entry is not None else [],
-                **(magic.of_inventory(entry) if entry is not None and not entry.implicit else {}),
+                **(
+                    magic.inventory_paths(entry) if entry is not None and not entry.implicit else {}
+                ),
             }
         return variables
 

@@ -117,8 +117,8 @@ def _md5(key: bytes, salt: bytes) -> str:
     for number in range(1000):
         raw = hashlib.md5(_round(number, raw, key, salt)).digest()
     triples = [[n, n + 6, n + 12] for n in range(4)] + [[4, 10, 5]]
-    out = "".join(_four([raw[place] for place in triple], 4) for triple in triples)
-    return out + _four([0, 0, raw[11]], 2)
+    out = "".join(_encode_triple([raw[place] for place in triple], 4) for triple in triples)
+    return out + _encode_triple([0, 0, raw[11]], 2)
 
 
 def _round(number: int, raw: bytes, key: bytes, salt: bytes) -> bytes:
@@ -160,8 +160,8 @@ def _encode(raw: bytes, size: int) -> str:
     else:
         triples = [_rotated(n, n + 10, n + 20, -n) for n in range(10)]
         last, width = [-1, 31, 30], 3
-    out = "".join(_four([raw[i] for i in triple], 4) for triple in triples)
-    return out + _four([raw[i] if i > 0 else 0 for i in last], width)
+    out = "".join(_encode_triple([raw[i] for i in triple], 4) for triple in triples)
+    return out + _encode_triple([raw[i] if i > 0 else 0 for i in last], width)
 
 
 def _rotated(a: int, b: int, c: int, turns: int) -> list[int]:
@@ -170,6 +170,6 @@ def _rotated(a: int, b: int, c: int, turns: int) -> list[int]:
     return triple[turns:] + triple[:turns]
 
 
-def _four(triple: list[int], width: int) -> str:
+def _encode_triple(triple: list[int], width: int) -> str:
     value = (triple[0] << 16) | (triple[1] << 8) | triple[2]
     return "".join(_ALPHABET[(value >> (6 * n)) & 63] for n in range(width))

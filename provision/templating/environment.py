@@ -137,7 +137,7 @@ class ScopeTemplate(Template):
     ) -> TemplateModule:
         # {{ module }} joins these parts, which must be text even if the environment is native.
         context = self.new_context(vars, shared, locals)
-        parts = [str(_blank(part)) for part in self.root_render_func(context)]
+        parts = [str(_blank_if_unset(part)) for part in self.root_render_func(context)]
         return TemplateModule(self, context, parts)
 
     def evaluate(self, scope: Scope) -> Any:
@@ -252,14 +252,14 @@ class TextEnvironment(_ScopeEnvironment):
     """The environment for files: the result is text and keeps its last newline."""
 
 
-def _used(value: Any) -> Any:
+def _require_defined(value: Any) -> Any:
     """Return a value. Raise the error of an undefined one here, where its line is known."""
     if isinstance(value, Undefined):
         value.use()
     return value
 
 
-def _blank(value: Any) -> Any:
+def _blank_if_unset(value: Any) -> Any:
     return "" if value is None or value is OMIT else _in_text(value)
 
 
@@ -289,7 +289,9 @@ def native_file_environment(overrides: tuple[tuple[str, Any], ...] = ()) -> Nati
     """
     options: dict[str, Any] = {"trim_blocks": True, **dict(overrides)}
     return _add_functions(
-        NativeEnvironment(undefined=Undefined, finalize=_used, loader=IncludeLoader(), **options)
+        NativeEnvironment(
+            undefined=Undefined, finalize=_require_defined, loader=IncludeLoader(), **options
+        )
     )
 
 
@@ -302,7 +304,9 @@ def text_environment(overrides: tuple[tuple[str, Any], ...] = ()) -> TextEnviron
     """
     options: dict[str, Any] = {"trim_blocks": True, **dict(overrides)}
     return _add_functions(
-        TextEnvironment(undefined=Undefined, finalize=_blank, loader=IncludeLoader(), **options)
+        TextEnvironment(
+            undefined=Undefined, finalize=_blank_if_unset, loader=IncludeLoader(), **options
+        )
     )
 
 

@@ -52,7 +52,9 @@ def describe(
         return TemplateError("this template includes or calls itself endlessly", at=at)
     if isinstance(error, SecurityError):
         return TemplateError(f"templates must not do this: {error}", at=at)
-    return TemplateError(f"Error rendering template: {_reason(error)}, in {_short(source)}", at=at)
+    return TemplateError(
+        f"Error rendering template: {_reason(error)}, in {_quote_shortened(source)}", at=at
+    )
 
 
 def line_of(error: BaseException, fallback: str | None) -> tuple[str | None, int]:
@@ -159,7 +161,7 @@ def _syntax(
             hint=how_to_get(unknown["name"]) or did_you_mean(unknown["name"], functions),
         )
     kind = "template" if has_markers(source) else "expression"
-    return TemplateError(f"Syntax error in {kind} {_short(source)}: {message}", at=at)
+    return TemplateError(f"Syntax error in {kind} {_quote_shortened(source)}: {message}", at=at)
 
 
 def _reason(error: Exception) -> str:
@@ -171,6 +173,6 @@ def _reason(error: Exception) -> str:
     return text
 
 
-def _short(source: str) -> str:
+def _quote_shortened(source: str) -> str:
     line = " ".join(source.split())
     return f"'{line}'" if len(line) <= 80 else f"'{line[:77]}...'"

@@ -162,13 +162,13 @@ def _ansible_loaders() -> Any:
     # Lookups of older versions evaluate any text that they receive, including text from nodes.
     if ansible is None or tuple(map(int, re.findall(r"\d+", ansible.version)[:2])) < (2, 19):
         return None
-    _let_import(ansible.site)
+    _add_import_path(ansible.site)
     loaders: Any = import_module("ansible.plugins.loader")
     loaders.init_plugin_loader()
     return loaders
 
 
-def _let_import(site: Path) -> None:
+def _add_import_path(site: Path) -> None:
     # Append the folder, so that provision keeps its own versions of shared dependencies.
     if str(site) not in sys.path:
         sys.path.append(str(site))
@@ -197,7 +197,7 @@ def _module(kind: str, file: Path) -> ModuleType:
     if b"ansible_collections" in file.read_bytes():
         _ansible_loaders()
     elif ansible := installed_ansible():
-        _let_import(ansible.site)
+        _add_import_path(ansible.site)
     name = f"ansible.plugins.{kind}.{file.stem}_{abs(hash(file))}"  # as under Ansible
     spec = importlib.util.spec_from_file_location(name, file)
     assert spec and spec.loader

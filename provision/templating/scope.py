@@ -18,7 +18,7 @@ from provision.inventory.vault import Vault
 from provision.located import location_of
 from provision.templating.lazy import wrap
 from provision.templating.names import names_used
-from provision.templating.undefined import captured
+from provision.templating.undefined import error_placeholder
 from provision.templating.values import OMIT
 
 _UNKNOWN = object()
@@ -159,7 +159,7 @@ class Scope(Mapping[str, Any]):
         try:
             return self.templar.evaluate(text, self)
         except TemplateError as failure:
-            return captured(failure)
+            return error_placeholder(failure)
 
     def uses(self, key: str) -> frozenset[str] | None:
         """Return the names that a variable depends on, directly and indirectly.
@@ -218,7 +218,7 @@ class Scope(Mapping[str, Any]):
         if step in steps:
             cycle = [name for _, name in steps[steps.index(step) :]]
             chain = " -> ".join(f"'{name}'" for name in [*cycle, key])
-            return captured(
+            return error_placeholder(
                 TemplateError(
                     f"Recursive loop detected in template: {chain}",
                     at=getattr(raw, "at", None) or self.at,

@@ -37,11 +37,11 @@ from provision.templating.undefined import (
     Undecryptable,
     Undefined,
     UndefinedVariable,
-    captured,
+    error_placeholder,
 )
 from provision.templating.values import OMIT, has_markers, is_template
 
-_CHANGES = re.compile(
+_MUTATING_CALL = re.compile(
     r"\.(append|clear|extend|insert|pop|popitem|remove|reverse|setdefault|sort|update)\s*\("
 )
 _DELIMITERS = "Conditionals should not be surrounded by templating delimiters; remove the braces"
@@ -161,7 +161,7 @@ class Templar:
         try:
             return finalize(_run(compile_condition, text, scope, at), explain), explanations
         except UndefinedVariable as error:
-            return explain(captured(error)), explanations
+            return explain(error_placeholder(error)), explanations
         except Exception as error:  # noqa: BLE001 - items of a generator may raise anything
             raise describe(error, text, scope, at, native_environment()) from None
 
@@ -301,7 +301,7 @@ def _isolated(scope: Scope, text: str) -> Scope:
 
     ``{% set _ = names.append('x') %}`` changes ``names`` only until the template ends.
     """
-    return scope.fresh() if _CHANGES.search(text) else scope
+    return scope.fresh() if _MUTATING_CALL.search(text) else scope
 
 
 def _with_newlines(text: str, value: str) -> str:

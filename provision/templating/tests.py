@@ -232,9 +232,9 @@ _OWN_TESTS: dict[str, Callable[..., Any]] = {
     **dict.fromkeys(("same_file", "is_same_file"), os.path.samefile),
     "vaulted_file": vaulted_file,
 }
-_ALL: dict[str, Any] = {**JINJA_TESTS, **_OWN_TESTS}
+_ALL_TESTS: dict[str, Any] = {**JINJA_TESTS, **_OWN_TESTS}
 
 TESTS: dict[str, Callable[..., Any]] = {
-    **_ALL,
-    **{f"ansible.builtin.{name}": function for name, function in _ALL.items()},
+    **_ALL_TESTS,
+    **{f"ansible.builtin.{name}": function for name, function in _ALL_TESTS.items()},
 }

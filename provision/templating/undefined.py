@@ -111,6 +111,6 @@ class _Captured:
         return self.failure
 
 
-def captured(failure: TemplateError) -> Undefined:
+def error_placeholder(failure: TemplateError) -> Undefined:
     """Return a placeholder for a value that could not be rendered."""
     return Undefined(hint=failure.message, exc=_Captured(failure))

@@ -13,8 +13,8 @@ from provision.errors import TaskFailed, Unreachable
 from provision.transport.session import Request, Sessions
 from provision.transport.target import Become, Target
 from provision.verify.checks.base import (
-    LATE,
-    REFUSED,
+    CONNECTION_REFUSED,
+    TIMED_OUT,
     UNREACHABLE,
     Answer,
     HttpRequest,
@@ -24,10 +24,10 @@ from provision.verify.checks.base import (
 COMMAND_TIMEOUT = 60.0
 """Seconds for one command."""
 
-RETRY = 10.0
+RETRY_INTERVAL = 10.0
 """Seconds until an unreachable node is tried again, because it may be reachable by then."""
 
-BUSY = 2.0
+EXTRA_SESSION_AFTER = 2.0
 """Seconds without progress after which another session is opened to a node."""
 
 
@@ -39,7 +39,9 @@ class UnreachableNodes:
         clock: returns monotonic seconds.
     """
 
-    def __init__(self, retry: float = RETRY, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self, retry: float = RETRY_INTERVAL, clock: Callable[[], float] = time.monotonic
+    ) -> None:
         self._retry = retry
         self._clock = clock
         self._reasons: dict[str, tuple[float, str]] = {}
@@ -78,7 +80,9 @@ class NodeSessions:
             while not self._idle:
                 if self._last_progress is None:
                     self._changed.wait()
-                elif (remaining := self._last_progress + BUSY - time.monotonic()) > 0:
+                elif (
+                    remaining := self._last_progress + EXTRA_SESSION_AFTER - time.monotonic()
+                ) > 0:
                     self._changed.wait(remaining)
                 else:
                     self._last_progress = time.monotonic()
@@ -121,7 +125,7 @@ class AgentNodes:
         self._targets = targets
         self._sessions = sessions
         self._unreachable = unreachable or UnreachableNodes()
-        self._lenders = (
+        self._sessions_by_node = (
             {node: NodeSessions(sessions, more_sessions) for node in targets}
             if more_sessions
             else {}
@@ -194,8 +198,8 @@ class AgentNodes:
                 the session. Parallel checks often ask the same question.
         """
         asked_at, key = time.monotonic(), (node, repr(arguments))
-        lender = self._lenders.get(node)
-        with lender.borrowed() if lender else nullcontext(self._sessions) as sessions:
+        node_sessions = self._sessions_by_node.get(node)
+        with node_sessions.borrowed() if node_sessions else nullcontext(self._sessions) as sessions:
             if reason := self._unreachable.reason(node):
                 raise Unreachable(reason, host=node)
             began, result = self._shared_results.get(key, (asked_at, {}))
@@ -203,8 +207,8 @@ class AgentNodes:
                 return result
             try:
                 session = sessions.get(self._targets[node], Become())
-                if lender:
-                    lender.connected()
+                if node_sessions:
+                    node_sessions.connected()
                 began = time.monotonic()
                 result = session.call(Request(module, arguments, timeout=timeout)).result
             except (Unreachable, TaskFailed) as error:  # TaskFailed: sudo is not allowed
@@ -222,9 +226,9 @@ def _reason(message: str) -> str:
 
 
 _REASONS = {
-    "no answer within": LATE,
-    "Timed out after": LATE,
-    "Connection refused": REFUSED,
-    "No such file or directory": REFUSED,  # the socket of a service that does not run
+    "no answer within": TIMED_OUT,
+    "Timed out after": TIMED_OUT,
+    "Connection refused": CONNECTION_REFUSED,
+    "No such file or directory": CONNECTION_REFUSED,  # the socket of a service that does not run
     "closed connection without response": "it closes the connection without an answer",
 }

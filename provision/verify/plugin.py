@@ -17,7 +17,7 @@ from provision.verify.checks.base import UNREACHABLE, Check, ClusterView, Findin
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
 from provision.verify.results import CheckResult, area_of, result_of_import, result_of_test
 
-CLEANING = 15.0
+CLEANUP_TIMEOUT = 15.0
 """Seconds for checks to remove what they created after an interruption."""
 
 SUITE = Path(__file__).parent / "suite"
@@ -161,4 +161,4 @@ class VerifyPlugin:
         self.interrupted = excinfo.type is KeyboardInterrupt
 
     def pytest_sessionfinish(self) -> None:
-        self._checks.stop(CLEANING)
+        self._checks.stop(CLEANUP_TIMEOUT)

@@ -18,7 +18,7 @@ from provision.verify.results import CheckResult
 
 AREAS = ("machine", "docker", "consul", "swarm")
 
-SETTLE = 30.0
+SETTLE_TIMEOUT = 30.0
 """Seconds that all checks together may wait until they pass. Elections are not faults, and
 autopilot reports a restarted server as healthy only after ten seconds."""
 
@@ -36,7 +36,7 @@ def verify(
     view: ClusterView,
     *,
     areas: Sequence[str] = AREAS,
-    settle: float = SETTLE,
+    settle: float = SETTLE_TIMEOUT,
     prepare: Callable[[], list[Finding]] = list,
     started: Callable[[Mapping[str, int]], None] = lambda sizes: None,
     report: Callable[[CheckResult], None] = lambda result: None,

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from provision.verify.checks.swarm import SERVICES
-from provision.verify.checks.workload import IMAGE, SERVE
+from provision.verify.checks.workload import IMAGE, SERVER_SCRIPT
 from tests.soak.model import Service
 
 STACK = "soak"
@@ -33,7 +33,7 @@ def write(path: Path, services: Sequence[Service]) -> None:
 def _section(service: Service) -> dict[str, Any]:
     return {
         "image": IMAGE,
-        "command": ["sh", "-c", SERVE.replace("$", "$$")],
+        "command": ["sh", "-c", SERVER_SCRIPT.replace("$", "$$")],
         "hostname": "{{.Node.Hostname}}",
         "environment": {"VERSION": str(service.version)},
         "networks": [SERVICES],

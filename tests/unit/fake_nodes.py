@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from provision.verify.checks.base import REFUSED, Answer, HttpRequest, HttpResponse
+from provision.verify.checks.base import CONNECTION_REFUSED, Answer, HttpRequest, HttpResponse
 
 
 class FakeNodes:
@@ -39,7 +39,7 @@ class FakeNodes:
         for start, body in self._responses.items():
             if path.startswith(start) or f"{node}{path}".startswith(start):
                 return response(body)
-        return HttpResponse(0, error=REFUSED)
+        return HttpResponse(0, error=CONNECTION_REFUSED)
 
 
 def response(body: Any, status: int = 200) -> HttpResponse:

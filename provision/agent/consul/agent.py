@@ -18,10 +18,10 @@ from provision.agent.quantities import duration, same_duration
 from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed, ModuleTask
 
-_LOCAL = ("localhost", "127.0.0.1", "::1")
+_LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
 # The part of a definition that says how to check: registered key -> key in the agent's file
-_WAYS = {"HTTP": "HTTP", "TCP": "TCP", "Args": "ScriptArgs"}
-_TIMES = ("Interval", "Timeout", "TTL")
+_CHECK_TYPE_KEYS = {"HTTP": "HTTP", "TCP": "TCP", "Args": "ScriptArgs"}
+_DURATION_KEYS = ("Interval", "Timeout", "TTL")
 
 
 def find_service(consul: Consul, identity: str) -> Optional[Dict[str, Any]]:
@@ -81,16 +81,17 @@ def check_differs(consul: Consul, host: str, definition: Mapping[str, Any]) -> b
     for key in ("Name", "Notes", "ServiceID"):
         if (current.get(key) or "") != (definition.get(key) or ""):
             return True
-    stored = _stored_definition(consul, definition["ID"]) if host in _LOCAL else None
+    stored = _stored_definition(consul, definition["ID"]) if host in _LOCAL_HOSTS else None
     if stored is None:
         return True
     if any(
         (stored.get(stored_key) or None) != (definition.get(key) or None)
-        for key, stored_key in _WAYS.items()
+        for key, stored_key in _CHECK_TYPE_KEYS.items()
     ):
         return True
     return not all(
-        same_duration(f"{stored.get(key) or 0}ns", definition.get(key) or "0s") for key in _TIMES
+        same_duration(f"{stored.get(key) or 0}ns", definition.get(key) or "0s")
+        for key in _DURATION_KEYS
     )
 
 
@@ -118,17 +119,17 @@ def _files(folder: str) -> List[str]:
         return []
 
 
-TIME = "Such as 15s or 1m. A number means seconds."
+DURATION_HELP = "Such as 15s or 1m. A number means seconds."
 
 CHECK_PARAMS: Tuple[Param, ...] = (
     Param("http", "A URL that has to answer successfully. Needs interval."),
     Param("tcp", "host:port that has to accept connections. Needs interval."),
-    Param("ttl", "How often the service has to report that it is healthy. " + TIME),
-    Param("interval", "The time between two checks. " + TIME),
-    Param("timeout", "The timeout of an http check. " + TIME),
+    Param("ttl", "How often the service has to report that it is healthy. " + DURATION_HELP),
+    Param("interval", "The time between two checks. " + DURATION_HELP),
+    Param("timeout", "The timeout of an http check. " + DURATION_HELP),
     Param("notes", "A description for people."),
 )
-WAYS_EXCLUDE = "http", "tcp", "ttl"
+EXCLUSIVE_CHECK_TYPES = "http", "tcp", "ttl"
 
 
 def check_definition(args: Mapping[str, Any], script: Optional[Any]) -> Dict[str, Any]:

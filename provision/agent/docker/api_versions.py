@@ -15,7 +15,7 @@ from provision.agent.task import ModuleFailed
 
 Version = Tuple[int, int]
 
-_SINCE: Dict[str, Version] = {
+_MIN_VERSIONS: Dict[str, Version] = {
     "healthcheck.start_interval": (1, 44),
     "mounts.create_mountpoint": (1, 42),
     "mounts.read_only_force_recursive": (1, 44),
@@ -24,10 +24,10 @@ _SINCE: Dict[str, Version] = {
     "mounts.tmpfs_options": (1, 46),
     "networks.mac_address": (1, 44),
 }
-CONTAINER = dict(_SINCE)
-SERVICE = dict(_SINCE, oom_score_adj=(1, 46))
+CONTAINER = dict(_MIN_VERSIONS)
+SERVICE = dict(_MIN_VERSIONS, oom_score_adj=(1, 46))
 
-_UNTIL: Dict[str, Version] = {"kernel_memory": (1, 41)}
+_MAX_VERSIONS: Dict[str, Version] = {"kernel_memory": (1, 41)}
 
 
 def require_support(engine: Engine, args: Mapping[str, Any], since: Mapping[str, Version]) -> None:
@@ -43,7 +43,7 @@ def require_support(engine: Engine, args: Mapping[str, Any], since: Mapping[str,
     for path, first in since.items():
         if engine.version < first and _is_given(args, path):
             raise _unsupported(engine, path, f"API {_text(first)} or newer")
-    for path, last in _UNTIL.items():
+    for path, last in _MAX_VERSIONS.items():
         if engine.version > last and _is_given(args, path):
             raise _unsupported(engine, path, f"API {_text(last)} or older")
 

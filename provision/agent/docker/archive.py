@@ -69,7 +69,7 @@ def _archived_image(entry: Dict[str, Any], config: Dict[str, Any]) -> ArchivedIm
     return ArchivedImage("sha256:" + digest, content_of(config), list(entry.get("RepoTags") or []))
 
 
-def holds(path: str, images: Mapping[str, str]) -> bool:
+def contains_exactly(path: str, images: Mapping[str, str]) -> bool:
     """Return whether an archive exists and contains exactly these images.
 
     Parameters:

@@ -15,7 +15,7 @@ from provision.agent.docker.container_spec import (
     comparison,
     differences,
     live_body,
-    prepared,
+    resolve_arguments,
 )
 from provision.agent.docker.images import find_image, pull
 from provision.agent.docker.networks import find_network
@@ -35,7 +35,7 @@ class Container:
 
     def __init__(self, task: ModuleTask, engine: Engine) -> None:
         self._task = task
-        self._args = prepared(task.args)
+        self._args = resolve_arguments(task.args)
         self._engine = engine
         self._path = f"/containers/{segment(task.args['name'])}"
         self._actions: List[str] = []

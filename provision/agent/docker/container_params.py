@@ -129,7 +129,7 @@ _DEVICE_REQUESTS = Param(
     ),
 )
 
-_WHAT = (
+_GENERAL_PARAMS = (
     Param("name", "The container's name.", required=True),
     Param(
         "state",
@@ -307,4 +307,4 @@ _RESOURCES = (
     _DEVICE_REQUESTS,
 )
 
-PARAMS: Tuple[Param, ...] = (*_WHAT, *_SETTINGS, *_RESOURCES, *CONNECTION)
+PARAMS: Tuple[Param, ...] = (*_GENERAL_PARAMS, *_SETTINGS, *_RESOURCES, *CONNECTION)

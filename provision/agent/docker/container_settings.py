@@ -10,7 +10,7 @@ from provision.agent.docker.service_fields import environment, ulimits
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
 
-_ONLY = {
+_OPTIONS_BY_MOUNT_TYPE = {
     "bind": (
         "propagation", "create_mountpoint", "non_recursive", "read_only_non_recursive",
         "read_only_force_recursive",
@@ -28,8 +28,8 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
         ModuleFailed: an option belongs to another type of mount, or a source is missing.
     """
     kind, target = entry["type"], entry["target"]
-    own = _ONLY.get(kind, ())
-    for options in _ONLY.values():
+    own = _OPTIONS_BY_MOUNT_TYPE.get(kind, ())
+    for options in _OPTIONS_BY_MOUNT_TYPE.values():
         for option in options:
             if entry[option] is not None and option not in own:
                 raise ModuleFailed(f"mounts: {target} is a {kind}, which has no {option}")
@@ -146,14 +146,14 @@ def _hosts(param: str, value: Mapping[str, Any]) -> List[str]:
 
 
 def _capabilities(param: str, value: List[str]) -> List[str]:
-    return sorted(_bare(name.upper()) for name in value)
+    return sorted(_without_cap_prefix(name.upper()) for name in value)
 
 
 def _decode_capabilities(value: List[str]) -> List[str]:
     return _capabilities("", value)
 
 
-def _bare(name: str) -> str:
+def _without_cap_prefix(name: str) -> str:
     return name[4:] if name.startswith("CAP_") else name
 
 

@@ -17,13 +17,13 @@ _PORT = re.compile(
 STRICT, IGNORE, MORE = "strict", "ignore", "allow_more_present"
 _ALIASES = {alias: param.name for param in PARAMS for alias in param.aliases}
 # Not compared by the table in container_settings
-_OTHERS = {"published_ports": True, "networks": True, "image": False}
+_OTHER_COMPARED_PARAMS = {"published_ports": True, "networks": True, "image": False}
 
 Ports = Dict[str, List[Dict[str, str]]]
 Changes = Dict[str, Tuple[Any, Any]]
 
 
-def prepared(args: Mapping[str, Any]) -> Dict[str, Any]:
+def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the arguments with values that are read on the node. Raises ModuleFailed."""
     files = [args["env_file"]] if args["env_file"] else []
     return dict(args, env=with_env_files("env_file", args["env"], files))
@@ -36,7 +36,7 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
         if args[setting.param] is None:
             continue
         path = setting.path[1:] if setting.path[0] == "Config" else setting.path
-        _put(out, path, setting.encode(setting.param, args[setting.param]))
+        _set_nested(out, path, setting.encode(setting.param, args[setting.param]))
     anonymous = [entry for entry in args["volumes"] or () if ":" not in entry]
     if anonymous:
         out["Volumes"] = {entry: {} for entry in anonymous}
@@ -60,7 +60,7 @@ def live_body(args: Mapping[str, Any], changed: Changes) -> Optional[Dict[str, A
             live[name].path[1] == "RestartPolicy" for name in changed
         )
         if args[setting.param] is not None and (setting.param in changed or together):
-            _put(out, setting.path[1:], setting.encode(setting.param, args[setting.param]))
+            _set_nested(out, setting.path[1:], setting.encode(setting.param, args[setting.param]))
     return out
 
 
@@ -90,7 +90,7 @@ def differences(
                 requested = dict(
                     requested, **{inner: {} for inner in ports(args["published_ports"] or [])}
                 )
-        if not _holds(current, requested, how == MORE):
+        if not _satisfies(current, requested, how == MORE):
             out[setting.param] = (current, requested)
     if args["published_ports"] is not None:
         _compare_ports(container, args, out)
@@ -106,7 +106,9 @@ def comparison(args: Mapping[str, Any], param: str, many: bool) -> str:
 
 def check_comparisons(args: Mapping[str, Any]) -> None:
     """Raises ModuleFailed if comparisons is invalid."""
-    parameters = dict({setting.param: setting.many for setting in SETTINGS}, **_OTHERS)
+    parameters = dict(
+        {setting.param: setting.many for setting in SETTINGS}, **_OTHER_COMPARED_PARAMS
+    )
     lists = ("command", "entrypoint", "dns_servers", "dns_search_domains")
     for name, how in (args["comparisons"] or {}).items():
         if how not in (STRICT, IGNORE, MORE):
@@ -189,14 +191,14 @@ def _sorted_ports(bindings: Mapping[str, Any]) -> Dict[str, Any]:
     }
 
 
-def _put(out: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None:
+def _set_nested(out: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None:
     place = out
     for step in path[:-1]:
         place = place.setdefault(step, {})
     place[path[-1]] = value
 
 
-def _holds(current: Any, requested: Any, more: bool) -> bool:
+def _satisfies(current: Any, requested: Any, more: bool) -> bool:
     if requested in ("", 0, False, [], {}, {"Test": ["NONE"]}) and not current:
         return True
     if isinstance(requested, dict):

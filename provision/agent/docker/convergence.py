@@ -8,12 +8,12 @@ from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Set
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
-STABLE = 5.0
+STABLE_SECONDS = 5.0
 """How many seconds all tasks have to run, as with `docker service create`."""
-_STOPPED = ("paused", "rollback_paused")
-_POLL = 0.3
-_SHOWN = 3  # how many different errors of a service's tasks are shown
-HOPELESS = 3
+_PAUSED_STATES = ("paused", "rollback_paused")
+_POLL_INTERVAL = 0.3
+_MAX_SHOWN_ERRORS = 3  # how many different errors of a service's tasks are shown
+MAX_REFUSED_TASKS = 3
 """How many tasks nodes may refuse for the same reason before waiting ends, if no task runs.
 
 Containers that start and exit do not count: they may need a service that is still starting."""
@@ -73,14 +73,14 @@ class Watch:
                 emit((text or "all tasks are running") + "\n")
             now = time.monotonic()
             since = None if waiting else since or now
-            if since is not None and (not self._changed or now - since >= STABLE):
+            if since is not None and (not self._changed or now - since >= STABLE_SECONDS):
                 return
             if now >= deadline:
                 raise ModuleFailed(
                     f"{self._title} did not converge within {seconds:g} s: "
                     f"{text or 'not yet stable'}" + _reasons(self._engine, services)
                 )
-            time.sleep(_POLL)
+            time.sleep(_POLL_INTERVAL)
 
     def _new_failures(self, services: List[Dict[str, Any]]) -> List[Dict[str, Any]]:
         """Return tasks that have failed since the first call, the latest first."""
@@ -105,7 +105,7 @@ class Watch:
                 if task["ServiceID"] == service["ID"] and _is_refused(task)
             ]
             runs = service["ServiceStatus"].get("RunningTasks", 0)
-            if not runs and errors and errors.count(errors[0]) >= HOPELESS:
+            if not runs and errors and errors.count(errors[0]) >= MAX_REFUSED_TASKS:
                 name = service["Spec"]["Name"]
                 raise ModuleFailed(
                     f"no task of service {name} can start: {errors[0]}", service=name
@@ -143,7 +143,7 @@ class Watch:
         for service in services:
             name, state = service["Spec"]["Name"], _update_state(service)
             undone = state == "rollback_completed" and name in self._changed and not self._back
-            if state in _STOPPED or undone:
+            if state in _PAUSED_STATES or undone:
                 message = (service.get("UpdateStatus") or {}).get("Message", "")
                 raise ModuleFailed(
                     f"service {name}: its update is {state}: {message}"
@@ -206,7 +206,7 @@ def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
             failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)
             state = failed[0]["Status"].get("State")
             errors = list(dict.fromkeys(task["Status"]["Err"] for task in failed))
-            shown = "; ".join(errors[:_SHOWN])
+            shown = "; ".join(errors[:_MAX_SHOWN_ERRORS])
             out.append(f"; a task of {service['Spec']['Name']} {state}: {shown}")
         elif not any((task.get("Status") or {}).get("State") == "running" for task in tasks):
             states = sorted({(task.get("Status") or {}).get("State", "") for task in tasks})

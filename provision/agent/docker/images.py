@@ -11,7 +11,7 @@ from provision.agent.docker.registries import full_name, is_id, login_header, sp
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
-_LOADED = re.compile(r"^Loaded image(?: ID)?: (.+)$")
+_LOADED_IMAGE_LINE = re.compile(r"^Loaded image(?: ID)?: (.+)$")
 
 # The settings of an image that affect containers. Engines add other keys, depending on their API.
 _SETTINGS = (
@@ -83,7 +83,7 @@ def load(engine: Engine, file: BinaryIO) -> List[str]:
     answer = engine.post("/images/load", file, {"quiet": True})
     names = []
     for line in read_progress(answer):
-        match = _LOADED.match(line.strip())
+        match = _LOADED_IMAGE_LINE.match(line.strip())
         if match:
             names.append(match.group(1))
     return names

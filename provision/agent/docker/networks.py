@@ -110,9 +110,9 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
         if requested not in (None, {}) and value != requested
     }
     if args["ipam_config"]:
-        requested_ipam = [_normal(_ipam_entry(entry)) for entry in args["ipam_config"]]
-        current = [_normal(entry) for entry in ipam.get("Config") or ()]
-        if not all(any(_within(new, old) for old in current) for new in requested_ipam):
+        requested_ipam = [_normalize_ipam(_ipam_entry(entry)) for entry in args["ipam_config"]]
+        current = [_normalize_ipam(entry) for entry in ipam.get("Config") or ()]
+        if not all(any(_is_subset(new, old) for old in current) for new in requested_ipam):
             out["ipam_config"] = (current, requested_ipam)
     return out
 
@@ -129,7 +129,7 @@ def _ipam_entry(entry: Mapping[str, Any]) -> Dict[str, Any]:
     return _without_none(out)
 
 
-def _normal(entry: Mapping[str, Any]) -> Dict[str, Any]:
+def _normalize_ipam(entry: Mapping[str, Any]) -> Dict[str, Any]:
     out: Dict[str, Any] = {key: _address(entry[key]) for key in _IPAM.values() if entry.get(key)}
     others = entry.get("AuxiliaryAddresses") or entry.get("AuxAddress")
     if others:
@@ -137,7 +137,7 @@ def _normal(entry: Mapping[str, Any]) -> Dict[str, Any]:
     return out
 
 
-def _within(requested: Mapping[str, Any], current: Mapping[str, Any]) -> bool:
+def _is_subset(requested: Mapping[str, Any], current: Mapping[str, Any]) -> bool:
     return all(current.get(key) == value for key, value in requested.items())
 
 

@@ -40,7 +40,7 @@ def is_id(name: str) -> bool:
 DOCKER_HUB = "https://index.docker.io/v1/"
 _HUB_NAMES = ("docker.io", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com")
 # The message of a helper program without credentials. Source: docker/docker-credential-helpers
-_NONE = "credentials not found"
+_NO_CREDENTIALS = "credentials not found"
 
 Credential = Dict[str, str]
 
@@ -85,7 +85,7 @@ class Credentials:
         """Return ``{"username": ..., "password": ...}``, ``{"identitytoken": ...}`` or None."""
         helper = self._helper(registry)
         if helper:
-            text = _ask(helper, "get", registry)
+            text = _run_credential_helper(helper, "get", registry)
             credential = json.loads(text) if text else None
             if not credential:
                 return None
@@ -107,7 +107,7 @@ class Credentials:
                 "Username": "<token>" if token else credential["username"],
                 "Secret": token or credential["password"],
             }
-            _ask(helper, "store", json.dumps(entry))
+            _run_credential_helper(helper, "store", json.dumps(entry))
             return
         self._forget(registry)
         auths = self._config.setdefault("auths", {})
@@ -121,7 +121,7 @@ class Credentials:
         """Remove a credential."""
         helper = self._helper(registry)
         if helper:
-            _ask(helper, "erase", registry)
+            _run_credential_helper(helper, "erase", registry)
         elif self._forget(registry):
             self._write()
 
@@ -174,7 +174,7 @@ def _decoded(entry: Any) -> Optional[Credential]:
     return {"username": name, "password": password}
 
 
-def _ask(helper: str, verb: str, text: str) -> str:
+def _run_credential_helper(helper: str, verb: str, text: str) -> str:
     program = f"docker-credential-{helper}"
     try:
         completed = subprocess.run(
@@ -189,7 +189,7 @@ def _ask(helper: str, verb: str, text: str) -> str:
     output = completed.stdout.decode("utf-8", "replace").strip()
     if completed.returncode == 0:
         return output
-    if _NONE in output:
+    if _NO_CREDENTIALS in output:
         return ""
     raise ModuleFailed(
         f"{program} {verb} failed: {output or completed.stderr.decode('utf-8', 'replace')}"

@@ -18,7 +18,7 @@ MODES = {
     "replicated-job": "ReplicatedJob",
     "global-job": "GlobalJob",
 }
-_EVERYWHERE = ("global", "global-job")
+_GLOBAL_MODES = ("global", "global-job")
 
 
 class Desired:
@@ -61,10 +61,10 @@ class Desired:
         mode, replicas = mode_of(spec)
         if mode != self.mode:
             out["mode"] = (mode, self.mode)
-        elif self.replicas >= 0 and mode not in _EVERYWHERE and replicas != self.replicas:
+        elif self.replicas >= 0 and mode not in _GLOBAL_MODES and replicas != self.replicas:
             out["replicas"] = (replicas, self.replicas)
         if self.force:
-            count = _forced(spec)
+            count = _force_update_count(spec)
             out["force_update"] = (count, count + 1)
         return out
 
@@ -82,7 +82,7 @@ class Desired:
             replicas = old_replicas if current and old_mode == self.mode else 1
         out["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, self._concurrent)}
         if self.force and current:
-            out["TaskTemplate"]["ForceUpdate"] = _forced(current) + 1
+            out["TaskTemplate"]["ForceUpdate"] = _force_update_count(current) + 1
         return out
 
     def facts(self, spec: Mapping[str, Any]) -> Dict[str, Any]:
@@ -96,7 +96,7 @@ class Desired:
             place[last] = field.read(spec)
         out["name"] = spec.get("Name")
         out["mode"], out["replicas"] = mode_of(spec)
-        out["force_update"] = _forced(spec)
+        out["force_update"] = _force_update_count(spec)
         return out
 
     def _requested(self, field: Field, spec: Mapping[str, Any]) -> Any:
@@ -122,20 +122,20 @@ def mode_of(spec: Mapping[str, Any]) -> Tuple[str, int]:
     for mode, key in MODES.items():
         if key in mode_entry:
             count = "TotalCompletions" if mode == "replicated-job" else "Replicas"
-            default = 0 if mode in _EVERYWHERE else 1
+            default = 0 if mode in _GLOBAL_MODES else 1
             return mode, (mode_entry[key] or {}).get(count, default)
     return (next(iter(mode_entry)), 0) if mode_entry else ("replicated", 1)
 
 
 def _mode_body(mode: str, replicas: int, concurrent: Optional[int]) -> Dict[str, Any]:
-    if mode in _EVERYWHERE:
+    if mode in _GLOBAL_MODES:
         return {}
     if mode == "replicated-job":
         return {"TotalCompletions": replicas, "MaxConcurrent": concurrent or replicas}
     return {"Replicas": replicas}
 
 
-def _forced(spec: Mapping[str, Any]) -> int:
+def _force_update_count(spec: Mapping[str, Any]) -> int:
     return int((spec.get("TaskTemplate") or {}).get("ForceUpdate") or 0)
 
 

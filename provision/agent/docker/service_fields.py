@@ -158,22 +158,22 @@ def _preferences(param: str, value: List[Mapping[str, Any]]) -> List[str]:
     return [str(preference.get("spread", "")) for preference in value]
 
 
-def _spread(forms: List[str]) -> List[Any]:
+def _encode_preferences(forms: List[str]) -> List[Any]:
     return [{"Spread": {"SpreadDescriptor": label}} for label in forms]
 
 
-def _unspread(preferences: List[Mapping[str, Any]]) -> List[str]:
+def _decode_preferences(preferences: List[Mapping[str, Any]]) -> List[str]:
     return [
         (preference.get("Spread") or {}).get("SpreadDescriptor", "") for preference in preferences
     ]
 
 
 _TASK = ("TaskTemplate",)
-_BOX = ("TaskTemplate", "ContainerSpec")
+_CONTAINER_SPEC = ("TaskTemplate", "ContainerSpec")
 
 
-def _box(param: str, key: str, form: Form = _unchanged, default: Any = None) -> Field:
-    return Field(param, (*_BOX, key), form, default)
+def _container_field(param: str, key: str, form: Form = _unchanged, default: Any = None) -> Field:
+    return Field(param, (*_CONTAINER_SPEC, key), form, default)
 
 
 def _rollout(group: str, key: str, failure: str) -> List[Field]:
@@ -196,32 +196,44 @@ def _resources(group: str, key: str) -> List[Field]:
     ]
 
 
-_HEALTH = (*_BOX, "Healthcheck")
+_HEALTH = (*_CONTAINER_SPEC, "Healthcheck")
 _RESTART = (*_TASK, "RestartPolicy")
 _PLACEMENT = (*_TASK, "Placement")
-_DNS = (*_BOX, "DNSConfig")
+_DNS = (*_CONTAINER_SPEC, "DNSConfig")
 
 FIELDS: Tuple[Field, ...] = (
-    _box("image", "Image", _image),
-    _box("command", "Command", _words, []),
-    _box("args", "Args", _words, []),
-    Field("env", (*_BOX, "Env"), environment, [], decode=sorted),
-    _box("container_labels", "Labels", _texts, {}),
-    _box("hostname", "Hostname", _unchanged, ""),
-    Field("hosts", (*_BOX, "Hosts"), _hosts, [], decode=sorted),
-    _box("user", "User", _unchanged, ""),
-    Field("groups", (*_BOX, "Groups"), _sorted, [], decode=sorted),
-    _box("working_dir", "Dir", _unchanged, ""),
-    _box("tty", "TTY", _unchanged, False),
-    _box("read_only", "ReadOnly", _unchanged, False),
-    _box("init", "Init", _unchanged, False),
-    _box("stop_signal", "StopSignal", _unchanged, ""),
-    _box("stop_grace_period", "StopGracePeriod", nanoseconds, 10 * 10**9),
-    _box("sysctls", "Sysctls", _texts, {}),
-    Field("cap_add", (*_BOX, "CapabilityAdd"), _capabilities, [], decode=_decode_capabilities),
-    Field("cap_drop", (*_BOX, "CapabilityDrop"), _capabilities, [], decode=_decode_capabilities),
-    _box("ulimits", "Ulimits", ulimits, []),
-    _box("oom_score_adj", "OomScoreAdj", _unchanged, 0),
+    _container_field("image", "Image", _image),
+    _container_field("command", "Command", _words, []),
+    _container_field("args", "Args", _words, []),
+    Field("env", (*_CONTAINER_SPEC, "Env"), environment, [], decode=sorted),
+    _container_field("container_labels", "Labels", _texts, {}),
+    _container_field("hostname", "Hostname", _unchanged, ""),
+    Field("hosts", (*_CONTAINER_SPEC, "Hosts"), _hosts, [], decode=sorted),
+    _container_field("user", "User", _unchanged, ""),
+    Field("groups", (*_CONTAINER_SPEC, "Groups"), _sorted, [], decode=sorted),
+    _container_field("working_dir", "Dir", _unchanged, ""),
+    _container_field("tty", "TTY", _unchanged, False),
+    _container_field("read_only", "ReadOnly", _unchanged, False),
+    _container_field("init", "Init", _unchanged, False),
+    _container_field("stop_signal", "StopSignal", _unchanged, ""),
+    _container_field("stop_grace_period", "StopGracePeriod", nanoseconds, 10 * 10**9),
+    _container_field("sysctls", "Sysctls", _texts, {}),
+    Field(
+        "cap_add",
+        (*_CONTAINER_SPEC, "CapabilityAdd"),
+        _capabilities,
+        [],
+        decode=_decode_capabilities,
+    ),
+    Field(
+        "cap_drop",
+        (*_CONTAINER_SPEC, "CapabilityDrop"),
+        _capabilities,
+        [],
+        decode=_decode_capabilities,
+    ),
+    _container_field("ulimits", "Ulimits", ulimits, []),
+    _container_field("oom_score_adj", "OomScoreAdj", _unchanged, 0),
     Field("dns", (*_DNS, "Nameservers"), _words, []),
     Field("dns_search", (*_DNS, "Search"), _words, []),
     Field("dns_options", (*_DNS, "Options"), _words, []),
@@ -248,7 +260,12 @@ FIELDS: Tuple[Field, ...] = (
     Field("restart_config.window", (*_RESTART, "Window"), nanoseconds, 0),
     Field("placement.constraints", (*_PLACEMENT, "Constraints"), _sorted, [], decode=sorted),
     Field(
-        "placement.preferences", (*_PLACEMENT, "Preferences"), _preferences, [], _spread, _unspread
+        "placement.preferences",
+        (*_PLACEMENT, "Preferences"),
+        _preferences,
+        [],
+        _encode_preferences,
+        _decode_preferences,
     ),
     Field("placement.replicas_max_per_node", (*_PLACEMENT, "MaxReplicas"), _unchanged, 0),
     Field("logging.driver", (*_TASK, "LogDriver", "Name"), _unchanged, ""),

@@ -14,7 +14,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.quantities import size
 from provision.agent.task import ModuleFailed
 
-_BOX = ("TaskTemplate", "ContainerSpec")
+_CONTAINER_SPEC = ("TaskTemplate", "ContainerSpec")
 Forms = List[Dict[str, Any]]
 
 
@@ -22,7 +22,7 @@ def list_fields(engine: Engine) -> Tuple[Field, ...]:
     """Return the fields whose entries are objects."""
     names = _Names(engine)
     return (
-        Field("mounts", (*_BOX, "Mounts"), _mounts, [], _encode_mounts, _decode_mounts),
+        Field("mounts", (*_CONTAINER_SPEC, "Mounts"), _mounts, [], _encode_mounts, _decode_mounts),
         Field("publish", ("EndpointSpec", "Ports"), _ports, [], _encode_ports, _decode_ports),
         Field(
             "networks",
@@ -126,7 +126,7 @@ def _files(param: str, kind: str, names: _Names) -> Field:
             for reference in entries
         )
 
-    return Field(param, (*_BOX, param.capitalize()), form, [], encode, decode)
+    return Field(param, (*_CONTAINER_SPEC, param.capitalize()), form, [], encode, decode)
 
 
 def _by_name(forms: Any) -> Forms:

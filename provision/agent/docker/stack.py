@@ -11,13 +11,13 @@ from provision.agent.docker.convergence import Watch
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import with_digest
-from provision.agent.docker.stack_parts import Parts, owned, remove
+from provision.agent.docker.stack_parts import Parts, remove, stack_objects
 from provision.agent.docker.stack_specs import (
     IMAGE_LABEL,
     Changes,
     differences,
     other_mode,
-    updated,
+    spec_for_update,
 )
 from provision.agent.docker.swarm import require_manager, update_object
 from provision.agent.engine_api import Engine, EngineError, segment
@@ -59,7 +59,7 @@ class StackChange:
             )
         existing = {
             service["Spec"]["Name"]: service
-            for service in owned(self._engine, "services", self._stack)
+            for service in stack_objects(self._engine, "services", self._stack)
         }
         parts.make()
         requested = {spec["Name"]: parts.resolve(spec) for spec in self._args["services"]}
@@ -116,7 +116,7 @@ class StackChange:
             update_object(
                 self._engine,
                 path,
-                lambda current: updated(current["Spec"], requested),
+                lambda current: spec_for_update(current["Spec"], requested),
                 query,
                 self._login(requested),
             )
@@ -145,7 +145,7 @@ class StackChange:
         return dict(requested, TaskTemplate=dict(task, ContainerSpec=box))
 
     def _wait(self, names: Container[str]) -> None:
-        listed = owned(self._engine, "services", self._stack)
+        listed = stack_objects(self._engine, "services", self._stack)
         ids = [service["ID"] for service in listed if service["Spec"]["Name"] in names]
         watch = Watch(self._engine, f"stack {self._stack}", {"id": ids}, list(self._changes))
         try:
@@ -157,7 +157,7 @@ class StackChange:
     def _remove_all(self, first: bool) -> List[str]:
         remaining = []
         for kind in _ORDER:
-            for owned_object in owned(self._engine, kind, self._stack):
+            for owned_object in stack_objects(self._engine, kind, self._stack):
                 name = owned_object["Name"] if kind == "networks" else owned_object["Spec"]["Name"]
                 remaining.append(f"{kind[:-1]} {name}")
                 if kind == "networks" and is_removed(owned_object):

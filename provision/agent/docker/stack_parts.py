@@ -13,17 +13,17 @@ from provision.agent.task import ModuleFailed
 
 VERSION_LABEL = "provision.stack.version"
 """A label of a stack's secrets and configs that identifies their content."""
-UNKNOWN = "(made in this run)"
+PLACEHOLDER_ID = "(made in this run)"
 """The ID of new objects in check mode."""
 
-_CREATE = {
+_CREATE_COMMANDS = {
     "networks": "docker network create --driver overlay --attachable {}",
     "secrets": "docker secret create {} FILE",
     "configs": "docker config create {} FILE",
 }
 
 
-def owned(engine: Engine, kind: str, stack: str) -> List[Dict[str, Any]]:
+def stack_objects(engine: Engine, kind: str, stack: str) -> List[Dict[str, Any]]:
     """Return a stack's objects in the swarm.
 
     Parameters:
@@ -77,9 +77,9 @@ class Parts:
                 self._ids[kind][name] = existing.get("ID") or existing["Id"]
                 self._check_existing(kind, entry, existing)
             elif body is None:
-                external.append(_CREATE[kind].format(name))
+                external.append(_CREATE_COMMANDS[kind].format(name))
             else:
-                self._ids[kind][name] = UNKNOWN
+                self._ids[kind][name] = PLACEHOLDER_ID
                 self._missing.append((kind, name, body))
         return external
 
@@ -128,7 +128,7 @@ class Parts:
             for service in services:
                 for spec in (service["Spec"], service.get("PreviousSpec") or {}):
                     used.update(references(spec, kind))
-            for stored in owned(self._engine, kind, self._stack):
+            for stored in stack_objects(self._engine, kind, self._stack):
                 versioned = VERSION_LABEL in (stored["Spec"].get("Labels") or {})
                 if versioned and stored["ID"] not in used:
                     if not self._check:

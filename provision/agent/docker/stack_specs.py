@@ -34,7 +34,7 @@ _DEFAULTS = {
     "RollbackConfig.MaxFailureRatio": 0,
     "RollbackConfig.Order": "stop-first",
 }
-_ORDERED = (
+_ORDERED_LISTS = (
     "TaskTemplate.ContainerSpec.Command",
     "TaskTemplate.ContainerSpec.Args",
     "TaskTemplate.ContainerSpec.Healthcheck.Test",
@@ -63,7 +63,7 @@ def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, An
     }
 
 
-def updated(current: Mapping[str, Any], requested: Mapping[str, Any]) -> Dict[str, Any]:
+def spec_for_update(current: Mapping[str, Any], requested: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the Spec to send. It keeps the counter of the Engine's restarts."""
     out = copy.deepcopy(dict(requested))
     forced = (current.get("TaskTemplate") or {}).get("ForceUpdate")
@@ -98,7 +98,7 @@ def _flat(spec: Mapping[str, Any]) -> Dict[str, Any]:
                 put(f"{path}.{key}" if path else str(key), inner)
         elif value not in (None, "", [], {}, False) and path not in _DEFAULTS:
             out[path] = _pruned(value)
-            if isinstance(value, list) and path not in _ORDERED:
+            if isinstance(value, list) and path not in _ORDERED_LISTS:
                 out[path].sort(key=lambda entry: json.dumps(entry, sort_keys=True))
         elif _DEFAULTS.get(path) is not None and value not in (None, "", _DEFAULTS[path]):
             out[path] = value

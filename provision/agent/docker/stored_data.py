@@ -52,7 +52,7 @@ def params(kind: str) -> Tuple[Param, ...]:
     )
 
 
-def runner(kind: str, extra: Callable[[ModuleTask], Dict[str, Any]]) -> Any:
+def make_run_function(kind: str, extra: Callable[[ModuleTask], Dict[str, Any]]) -> Any:
     """Return the function ``run`` of docker_secret or docker_config.
 
     Parameters:

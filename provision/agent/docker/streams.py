@@ -39,7 +39,7 @@ def attached(
     connection, answer = engine.open("POST", path, body=body, headers=_UPGRADE)
     try:
         if stdin is not None:
-            _give(connection.sock, stdin)
+            _send_stdin(connection.sock, stdin)
         parts: Dict[bool, List[bytes]] = {False: [], True: []}
         # Read the response, not the socket, because its buffer may have the stream's beginning.
         for is_error, data in frames(answer.fp, terminal):
@@ -52,7 +52,7 @@ def attached(
         connection.close()
 
 
-def _give(sock: Any, data: bytes) -> None:
+def _send_stdin(sock: Any, data: bytes) -> None:
     if not hasattr(sock, "shutdown") or hasattr(sock, "unwrap"):
         raise ModuleFailed(
             "stdin needs the Engine's Unix socket, because TLS cannot close only stdin"

@@ -10,7 +10,7 @@ from typing import Any, Callable, Dict, List, Optional, Tuple
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
 
-WHAT_TO_DO = {
+HINTS_BY_STATE = {
     "pending": "check that the managers' port 2377/tcp is reachable from it and that the clocks "
     "agree; to give up, use state=absent with force=true and join again",
     "error": "read `journalctl -u docker` on it; to start over, use state=absent with force=true",
@@ -62,7 +62,7 @@ class Membership:
         swarm = f" of swarm {self.cluster_id}" if self.cluster_id else ""
         return ModuleFailed(
             f"node {self.name}{swarm} is in state '{self.state}'{reason}; "
-            + WHAT_TO_DO.get(self.state, "see: journalctl -u docker")
+            + HINTS_BY_STATE.get(self.state, "see: journalctl -u docker")
         )
 
 

@@ -24,11 +24,11 @@ SETTINGS: Dict[str, Tuple[str, ...]] = {
     "autolock_managers": ("EncryptionConfig", "AutoLockManagers"),
 }
 # The Engine never returns these. They are sent with a CA rotation and not compared.
-UNREADABLE: Dict[str, Tuple[str, ...]] = {
+WRITE_ONLY_SETTINGS: Dict[str, Tuple[str, ...]] = {
     "signing_ca_cert": ("CAConfig", "SigningCACert"),
     "signing_ca_key": ("CAConfig", "SigningCAKey"),
 }
-_EMPTY: Dict[str, Any] = {"labels": {}, "autolock_managers": False}
+_EMPTY_VALUES: Dict[str, Any] = {"labels": {}, "autolock_managers": False}
 
 
 def differences(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
@@ -40,7 +40,7 @@ def differences(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, T
             continue
         current = _read(spec, path)
         if current is None:
-            current = _EMPTY.get(param, 0)
+            current = _EMPTY_VALUES.get(param, 0)
         if current != requested:
             out[param] = (current, requested)
     return out
@@ -50,7 +50,7 @@ def with_settings(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str,
     """Return the Spec with the requested settings. Others are unchanged."""
     out = copy.deepcopy(dict(spec))
     rotating = "ca_force_rotate" in differences(spec, args) or not spec
-    paths = dict(SETTINGS, **(UNREADABLE if rotating else {}))
+    paths = dict(SETTINGS, **(WRITE_ONLY_SETTINGS if rotating else {}))
     for param, path in paths.items():
         requested = _requested(param, args[param])
         if requested is None:

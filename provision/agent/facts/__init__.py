@@ -10,14 +10,16 @@ from __future__ import annotations
 from typing import Any, Dict, Optional
 
 from provision.agent.facts import local, sources
-from provision.agent.facts.subsets import COLLECTORS, EVERYTHING, Names
+from provision.agent.facts.subsets import COLLECTOR_NAMES, COLLECTORS, Names
 
 HELLO_TIMEOUT = 2.0
 """Seconds that an agent's start may wait for programs and unavailable file servers."""
 
 
 def collect(
-    names: Names = EVERYTHING, timeout: float = HELLO_TIMEOUT, local_facts: Optional[Any] = None
+    names: Names = COLLECTOR_NAMES,
+    timeout: float = HELLO_TIMEOUT,
+    local_facts: Optional[Any] = None,
 ) -> Dict[str, Any]:
     """Return the facts of these collectors without prefix. Facts that cannot be read are omitted.
 

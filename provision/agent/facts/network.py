@@ -9,7 +9,7 @@ from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from provision.agent.facts import sources
 
-CLASS = "/sys/class/net"
+SYS_CLASS_NET = "/sys/class/net"
 IFF_PROMISC = 0x100
 
 
@@ -20,8 +20,8 @@ def collect() -> Dict[str, Any]:
             _add_address(interfaces[address.interface], address)
     collected: Dict[str, Any] = {
         "interfaces": list(interfaces),
-        "all_ipv4_addresses": _all(interfaces, "ipv4"),
-        "all_ipv6_addresses": _all(interfaces, "ipv6"),
+        "all_ipv4_addresses": _all_addresses(interfaces, "ipv4"),
+        "all_ipv6_addresses": _all_addresses(interfaces, "ipv6"),
         "default_ipv4": _default(interfaces, _gateway4(), "ipv4"),
         "default_ipv6": _default(interfaces, _gateway6(), "ipv6"),
         "locally_reachable_ips": local_networks(),
@@ -34,13 +34,13 @@ def collect() -> Dict[str, Any]:
 
 def _names() -> List[str]:
     try:
-        return sorted(os.listdir(CLASS))
+        return sorted(os.listdir(SYS_CLASS_NET))
     except OSError:
         return []
 
 
 def _interface(name: str) -> Dict[str, Any]:
-    path = os.path.join(CLASS, name)
+    path = os.path.join(SYS_CLASS_NET, name)
     facts: Dict[str, Any] = {
         "device": name,
         "active": sources.read_text(path + "/operstate") in ("up", "unknown"),
@@ -94,7 +94,7 @@ def _dotted(number: int) -> str:
     return socket.inet_ntoa(struct.pack("!I", number))
 
 
-def _all(interfaces: Dict[str, Any], version: str) -> List[str]:
+def _all_addresses(interfaces: Dict[str, Any], version: str) -> List[str]:
     addresses_of_version = []
     for facts in interfaces.values():
         if facts["type"] == "loopback":

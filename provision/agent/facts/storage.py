@@ -11,8 +11,8 @@ from typing import Any, Dict, Iterator, List, Set, Union
 from provision.agent.facts import sources
 from provision.agent.facts.sources import Programs
 
-BLOCK = "/sys/block"
-DISK = "/dev/disk"
+SYS_BLOCK = "/sys/block"
+DEV_DISK = "/dev/disk"
 _SECTOR = 512
 _UNITS = ("YB", "ZB", "EB", "PB", "TB", "GB", "MB", "KB")
 
@@ -26,7 +26,7 @@ def block_devices() -> Dict[str, Any]:
     }
     return {
         "device_links": links,
-        "devices": {name: _device(name, links) for name in _entries(BLOCK)},
+        "devices": {name: _device(name, links) for name in _entries(SYS_BLOCK)},
     }
 
 
@@ -45,7 +45,7 @@ def _entries(path: str) -> List[str]:
 def _links(kind: str) -> Dict[str, List[str]]:
     """Return device name -> its names in one folder of /dev/disk."""
     names: Dict[str, List[str]] = {}
-    folder = os.path.join(DISK, kind)
+    folder = os.path.join(DEV_DISK, kind)
     for name in _entries(folder):
         try:
             target = os.readlink(os.path.join(folder, name))
@@ -58,14 +58,14 @@ def _links(kind: str) -> Dict[str, List[str]]:
 def _masters() -> Dict[str, List[str]]:
     """Return device name -> the devices that are built on it."""
     masters: Dict[str, List[str]] = {}
-    for master in _entries(BLOCK):
-        for slave in _entries(os.path.join(BLOCK, master, "slaves")):
+    for master in _entries(SYS_BLOCK):
+        for slave in _entries(os.path.join(SYS_BLOCK, master, "slaves")):
             masters.setdefault(slave, []).append(master)
     return masters
 
 
 def _device(name: str, links: Dict[str, Dict[str, List[str]]]) -> Dict[str, Any]:
-    path = os.path.join(BLOCK, name)
+    path = os.path.join(SYS_BLOCK, name)
     facts: Dict[str, Any] = {
         # /sys/block has links since Linux 2.6.26, and Ansible then reports 1 for all devices.
         "virtual": 1,
@@ -114,11 +114,11 @@ def _size(path: str) -> Dict[str, Any]:
     return {
         "sectors": sectors,
         "sectorsize": logical or _SECTOR,
-        "size": human(sectors * _SECTOR),
+        "size": format_size(sectors * _SECTOR),
     }
 
 
-def human(size: float) -> str:
+def format_size(size: float) -> str:
     """Return bytes in the largest unit that gives at least 1, with two decimals."""
     for power, unit in zip(range(len(_UNITS), 0, -1), _UNITS):
         if size >= 1024**power:
@@ -150,10 +150,10 @@ def mounted_file_systems(timeout: float) -> List[Dict[str, Any]]:
         timeout: seconds to wait for the sizes of all file systems, because an unavailable server
             never answers. Such an entry has a ``note`` instead of sizes.
     """
-    bound, uuids_by_device = _bound(), uuids()
+    bound, uuids_by_device = _bind_mounts(), uuids()
     entries = []
     for line in sources.read_lines(MOUNTS):
-        device, mount, kind, options, dump, passno = (_plain(part) for part in line.split()[:6])
+        device, mount, kind, options, dump, passno = (_unescape(part) for part in line.split()[:6])
         if not device.startswith("/") and ":/" not in device:
             continue
         if mount in bound and "bind" not in options.split(","):
@@ -173,16 +173,18 @@ def mounted_file_systems(timeout: float) -> List[Dict[str, Any]]:
     return entries
 
 
-def _bound() -> Set[str]:
+def _bind_mounts() -> Set[str]:
     """Return mount points that do not show the root of a file system."""
     rows = (line.split() for line in sources.read_lines(MOUNTINFO))
-    return {_plain(row[4]) for row in rows if len(row) > 4 and row[3] != "/"}
+    return {_unescape(row[4]) for row in rows if len(row) > 4 and row[3] != "/"}
 
 
 def _add_sizes(entries: List[Dict[str, Any]], end: float) -> None:
     sizes: Dict[str, Dict[str, int]] = {}
     # Local disks answer at once. For others, threads are used, because they may block forever.
-    waiting = [_ask(e["mount"], sizes) for e in entries if not e["device"].startswith("/dev/")]
+    waiting = [
+        _start_size_query(e["mount"], sizes) for e in entries if not e["device"].startswith("/dev/")
+    ]
     for entry in entries:
         if entry["device"].startswith("/dev/"):
             entry.update(_sizes(entry["mount"]))
@@ -195,7 +197,7 @@ def _add_sizes(entries: List[Dict[str, Any]], end: float) -> None:
             )
 
 
-def _ask(mount: str, sizes: Dict[str, Dict[str, int]]) -> threading.Thread:
+def _start_size_query(mount: str, sizes: Dict[str, Dict[str, int]]) -> threading.Thread:
     thread = threading.Thread(target=lambda: sizes.update({mount: _sizes(mount)}), daemon=True)
     thread.start()
     return thread
@@ -219,7 +221,7 @@ def _sizes(mount: str) -> Dict[str, int]:
     }
 
 
-def _plain(text: str) -> str:
+def _unescape(text: str) -> str:
     for code, char in (("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")):
         text = text.replace(code, char)
     return text

@@ -43,7 +43,7 @@ def _hardware(programs: Programs) -> Dict[str, Any]:
     return facts
 
 
-def _also(names: str) -> Names:
+def _name_set(names: str) -> Names:
     return frozenset(names.split())
 
 
@@ -51,13 +51,13 @@ def _no_facts(programs: Programs) -> Dict[str, Any]:
     return {}
 
 
-_ALL = (
+_ALL_COLLECTORS = (
     Collector("apparmor", lambda programs: system.apparmor(), True),
     Collector(
         "caps",
         system.capabilities,
         True,
-        _also("system_capabilities system_capabilities_enforced"),
+        _name_set("system_capabilities system_capabilities_enforced"),
         programs=(system.CAPSH,),
     ),
     Collector("cmdline", lambda programs: system.kernel_command_line(), True),
@@ -66,7 +66,7 @@ _ALL = (
         "distribution",
         lambda programs: distribution.collect(),
         True,
-        _also("distribution_major_version distribution_release distribution_version os_family"),
+        _name_set("distribution_major_version distribution_release distribution_version os_family"),
     ),
     Collector("dns", lambda programs: network.resolver(), True),
     Collector("env", lambda programs: system.environment(), True),
@@ -84,7 +84,7 @@ _ALL = (
         "platform",
         lambda programs: system.platform_facts(),
         True,
-        _also("architecture kernel kernel_version machine machine_id python_version system"),
+        _name_set("architecture kernel kernel_version machine machine_id python_version system"),
     ),
     Collector("python", lambda programs: system.python(), True),
     Collector("selinux", lambda programs: system.selinux(), True),
@@ -98,22 +98,22 @@ _ALL = (
         "ssh_pub_keys",
         lambda programs: system.ssh_host_keys(),
         True,
-        _also("ssh_host_pub_keys ssh_host_key_dsa_public ssh_host_key_ecdsa_public")
-        | _also("ssh_host_key_ed25519_public ssh_host_key_rsa_public"),
+        _name_set("ssh_host_pub_keys ssh_host_key_dsa_public ssh_host_key_ecdsa_public")
+        | _name_set("ssh_host_key_ed25519_public ssh_host_key_rsa_public"),
     ),
     Collector(
         "user",
         lambda programs: system.user(),
         True,
-        _also("effective_group_ids effective_user_id real_user_id user_dir user_gecos user_gid")
-        | _also("user_id user_shell user_uid"),
+        _name_set("effective_group_ids effective_user_id real_user_id user_dir user_gecos user_gid")
+        | _name_set("user_id user_shell user_uid"),
     ),
-    Collector("chroot", lambda programs: system.chroot(), also=_also("is_chroot")),
+    Collector("chroot", lambda programs: system.chroot(), also=_name_set("is_chroot")),
     Collector("fibre_channel_wwn", lambda programs: storage.fibre_channel()),
     Collector(
         "hardware",
         _hardware,
-        also=_also("devices mounts processor processor_cores processor_count"),
+        also=_name_set("devices mounts processor processor_cores processor_count"),
         needs=("platform",),
         programs=storage.LVM_COMMANDS,
     ),
@@ -122,7 +122,9 @@ _ALL = (
     Collector(
         "network",
         lambda programs: network.collect(),
-        also=_also("all_ipv4_addresses all_ipv6_addresses default_ipv4 default_ipv6 interfaces"),
+        also=_name_set(
+            "all_ipv4_addresses all_ipv6_addresses default_ipv4 default_ipv6 interfaces"
+        ),
         needs=("platform", "distribution"),
     ),
     Collector("nvme", lambda programs: storage.nvme()),
@@ -130,17 +132,17 @@ _ALL = (
     Collector(
         "virtual",
         lambda programs: virtual.collect(),
-        also=_also("virtualization_role virtualization_tech_guest virtualization_tech_host")
-        | _also("virtualization_type"),
+        also=_name_set("virtualization_role virtualization_tech_guest virtualization_tech_host")
+        | _name_set("virtualization_type"),
     ),
 )
-COLLECTORS: Dict[str, Collector] = {collector.name: collector for collector in _ALL}
-EVERYTHING: Names = frozenset(COLLECTORS)
-_OWNER = {name: c.name for c in _ALL for name in (c.name, *c.also)}
-_MINIMAL = frozenset(c.name for c in _ALL if c.minimal)
+COLLECTORS: Dict[str, Collector] = {collector.name: collector for collector in _ALL_COLLECTORS}
+COLLECTOR_NAMES: Names = frozenset(COLLECTORS)
+_COLLECTOR_BY_SUBSET = {name: c.name for c in _ALL_COLLECTORS for name in (c.name, *c.also)}
+_MINIMAL = frozenset(c.name for c in _ALL_COLLECTORS if c.minimal)
 
 
-def chosen(words: List[str]) -> Names:
+def select_collectors(words: List[str]) -> Names:
     """Return the collectors that gather_subset selects.
 
     The minimum is always included, unless ``!min`` is given. A name takes precedence over its
@@ -154,23 +156,25 @@ def chosen(words: List[str]) -> Names:
     unwanted: Set[str] = set()
     for word in words:
         name = word.lstrip("!")
-        if name not in _OWNER and name not in ("all", "min"):
+        if name not in _COLLECTOR_BY_SUBSET and name not in ("all", "min"):
             if word.startswith("!"):
                 continue
-            valid_names = ", ".join(["all", "min", *sorted(_OWNER)])
+            valid_names = ", ".join(["all", "min", *sorted(_COLLECTOR_BY_SUBSET)])
             raise ModuleFailed(
                 "Bad subset '{}' given to Ansible; valid names: {}".format(name, valid_names)
             )
         if not word.startswith("!"):
-            requested.update(_OWNER if name == "all" else _MINIMAL if name == "min" else [name])
+            requested.update(
+                _COLLECTOR_BY_SUBSET if name == "all" else _MINIMAL if name == "min" else [name]
+            )
             named.update([] if name in ("all", "min") else [name])
         elif name == "all":
-            unwanted.update(set(_OWNER) - _MINIMAL)
+            unwanted.update(set(_COLLECTOR_BY_SUBSET) - _MINIMAL)
         elif name == "min":
             unwanted.update(_MINIMAL)
         else:
             unwanted.update({name, *(COLLECTORS[name].also if name in COLLECTORS else ())})
-    names = {_OWNER[name] for name in requested - (unwanted - named)}
+    names = {_COLLECTOR_BY_SUBSET[name] for name in requested - (unwanted - named)}
     for name in list(names):
         names.update(COLLECTORS[name].needs)
     return frozenset(names)

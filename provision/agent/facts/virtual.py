@@ -10,7 +10,16 @@ from provision.agent.facts import sources
 
 DMI = "/sys/devices/virtual/dmi/id/"
 _CONTAINERS = frozenset({"docker", "lxc", "podman", "openvz", "containerd"})
-_HOSTERS = ("QEMU", "oVirt", "Amazon EC2", "Google", "DigitalOcean", "Hetzner", "Linode", "Nutanix")
+_HOSTING_VENDORS = (
+    "QEMU",
+    "oVirt",
+    "Amazon EC2",
+    "Google",
+    "DigitalOcean",
+    "Hetzner",
+    "Linode",
+    "Nutanix",
+)
 
 # To save 4 ms at each start of an agent, a pattern is only compiled if the text before it occurs,
 # and names are compared without patterns.
@@ -30,7 +39,7 @@ _FIRMWARE = (
     ("bios_vendor", ("Amazon EC2", "DigitalOcean", "Hetzner", "Linode"), (), "kvm"),
     ("sys_vendor", ("Microsoft Corporation",), (), "VirtualPC"),
     ("sys_vendor", (), ("Parallels",), "parallels"),
-    ("sys_vendor", (), _HOSTERS, "kvm"),
+    ("sys_vendor", (), _HOSTING_VENDORS, "kvm"),
     ("sys_vendor", ("OpenStack Foundation",), (), "openstack"),
     ("sys_vendor", ("innotek GmbH", "Oracle Corporation VirtualBox"), (), "virtualbox"),
 )

@@ -166,7 +166,7 @@ def _install(
         return
     before = _snapshot()
     simulated: List[aptget.Planned] = []
-    with aptget.policy(None if task.check else args["policy_rc_d"]):
+    with aptget.temporary_policy_rc(None if task.check else args["policy_rc_d"]):
         for words in steps:
             options = _options(task)
             if args["fail_on_autoremove"] and words[0] not in ("remove", "autoremove"):
@@ -174,7 +174,7 @@ def _install(
             completed = aptget.run(task, words, args["lock_timeout"], options)
             result["stdout"] = result.get("stdout", "") + completed.stdout
             result["stderr"] = result.get("stderr", "") + completed.stderr
-            simulated += aptget.planned(completed.stdout) if task.check else []
+            simulated += aptget.parse_simulation(completed.stdout) if task.check else []
     result.update({f"{key}_lines": result[key].splitlines() for key in ("stdout", "stderr")})
     _finish(task, result, before, simulated)
 

@@ -45,8 +45,8 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/apt_repository_module.html",
 )
 
-_MAIN = "/etc/apt/sources.list"
-_PARTS = "/etc/apt/sources.list.d"
+_SOURCES_FILE = "/etc/apt/sources.list"
+_SOURCES_FOLDER = "/etc/apt/sources.list.d"
 _LINE = re.compile(r"^(deb|deb-src)\s+(?:\[([^\]]*)\]\s+)?(\S+)\s+(\S+)\s*(.*)$")
 
 
@@ -87,7 +87,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         )
     result["sources_added"] = [path for path in changed if path not in before]
     result["sources_removed"] = [
-        path for path in changed if path != _MAIN and not after[path].strip()
+        path for path in changed if path != _SOURCES_FILE and not after[path].strip()
     ]
     if not changed or task.check:
         return result
@@ -99,7 +99,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _paths() -> List[str]:
     return [
-        path for path in [_MAIN, *sorted(glob.glob(_PARTS + "/*.list"))] if os.path.exists(path)
+        path
+        for path in [_SOURCES_FILE, *sorted(glob.glob(_SOURCES_FOLDER + "/*.list"))]
+        if os.path.exists(path)
     ]
 
 
@@ -126,7 +128,7 @@ def _edit(task: ModuleTask, before: Dict[str, str], requested: Source) -> Dict[s
     if any(_parse(line) == requested for text in before.values() for line in text.splitlines()):
         return {}
     name = task.args["filename"] or _file_name(requested)
-    path = name if name.startswith("/") else os.path.join(_PARTS, name)
+    path = name if name.startswith("/") else os.path.join(_SOURCES_FOLDER, name)
     path = path if path.endswith(".list") else path + ".list"
     text = before.get(path, "")
     if text and not text.endswith("\n"):
@@ -142,7 +144,7 @@ def _file_name(source: Source) -> str:
 
 def _write(task: ModuleTask, texts: Dict[str, str]) -> None:
     for path, text in texts.items():
-        if path != _MAIN and not text.strip():
+        if path != _SOURCES_FILE and not text.strip():
             os.unlink(path)
             continue
         files.existing_parent(task, path)

@@ -40,9 +40,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if not os.path.isdir(src):
         problem = "is not a directory" if os.path.exists(src) else "does not exist"
         raise task.fail(f"the directory of fragments {src} {problem}", src=src)
-    names = chosen(os.listdir(src), args["regexp"], args["ignore_hidden"])
+    names = fragment_names(os.listdir(src), args["regexp"], args["ignore_hidden"])
     paths = [os.path.join(src, name) for name in names]
-    content = joined(
+    content = join_fragments(
         (files.read_bytes(path) for path in paths if os.path.isfile(path)), args["delimiter"]
     )
     dest = args["dest"]
@@ -53,7 +53,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return dict({"msg": "OK"}, **result)
 
 
-def chosen(names: Iterable[str], pattern: Optional[str], no_hidden: bool) -> List[str]:
+def fragment_names(names: Iterable[str], pattern: Optional[str], no_hidden: bool) -> List[str]:
     """Return the names of the fragments, in order.
 
     Raises:
@@ -70,7 +70,7 @@ def chosen(names: Iterable[str], pattern: Optional[str], no_hidden: bool) -> Lis
     )
 
 
-def joined(fragments: Iterable[bytes], delimiter: Optional[str]) -> bytes:
+def join_fragments(fragments: Iterable[bytes], delimiter: Optional[str]) -> bytes:
     """Join the fragments. Each begins on a new line."""
     between = (delimiter or "").encode().decode("unicode-escape").encode()
     out: List[bytes] = []

@@ -7,7 +7,7 @@ from typing import Any, Dict, Optional
 
 from provision.agent.consul.agent import (
     CHECK_PARAMS,
-    WAYS_EXCLUDE,
+    EXCLUSIVE_CHECK_TYPES,
     check_definition,
     check_differs,
     deregister_check,
@@ -41,7 +41,7 @@ SPEC = Spec(
         *CHECK_PARAMS,
         *CONNECTION,
     ),
-    mutually_exclusive=(("script", *WAYS_EXCLUDE),),
+    mutually_exclusive=(("script", *EXCLUSIVE_CHECK_TYPES),),
     refused=(
         ("check_node", "an agent only has checks of its own node: run the task there"),
         ("check_host", "Consul's API has no such setting: use the host in http or tcp"),
@@ -91,7 +91,7 @@ def _service(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
     if changed and not task.check:
         register_service(consul, definition)
     checks = []
-    if _has_way(args):
+    if _has_check_type(args):
         checks.append(_service_check(task, identity))
         # A check cannot be compared without its service.
         if check_differs(consul, args["host"], checks[0]):
@@ -127,16 +127,16 @@ def _definition(
     return dict(existing, **{key: value for key, value in given.items() if value is not None})
 
 
-def _has_way(args: Dict[str, Any]) -> bool:
-    return any(args[way] for way in ("script", *WAYS_EXCLUDE))
+def _has_check_type(args: Dict[str, Any]) -> bool:
+    return any(args[way] for way in ("script", *EXCLUSIVE_CHECK_TYPES))
 
 
 def _service_check(task: ModuleTask, service: str) -> Dict[str, Any]:
     name = f"Service '{task.args['service_name']}' check"
-    return dict(_way(task), ID=f"service:{service}", Name=name, ServiceID=service)
+    return dict(_requested_check(task), ID=f"service:{service}", Name=name, ServiceID=service)
 
 
-def _way(task: ModuleTask) -> Dict[str, Any]:
+def _requested_check(task: ModuleTask) -> Dict[str, Any]:
     script = task.args["script"]
     return check_definition(task.args, shlex.split(script) if script else None)
 
@@ -151,7 +151,7 @@ def _check(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
         return {"changed": bool(current), "id": identity}
     if not args["check_name"]:
         raise task.fail("check_name is required to register a check")
-    requested = dict(_way(task), ID=identity, Name=args["check_name"])
+    requested = dict(_requested_check(task), ID=identity, Name=args["check_name"])
     if args["service_id"]:
         requested["ServiceID"] = args["service_id"]
     changed = check_differs(consul, args["host"], requested)

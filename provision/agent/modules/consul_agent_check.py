@@ -6,7 +6,7 @@ from typing import Any, Dict
 
 from provision.agent.consul.agent import (
     CHECK_PARAMS,
-    WAYS_EXCLUDE,
+    EXCLUSIVE_CHECK_TYPES,
     check_definition,
     check_differs,
     deregister_check,
@@ -40,7 +40,7 @@ SPEC = Spec(
     diff=True,
     required_one_of=(("name", "id"),),
     required_if=(("state", "present", ("name",)),),
-    mutually_exclusive=(("args", *WAYS_EXCLUDE),),
+    mutually_exclusive=(("args", *EXCLUSIVE_CHECK_TYPES),),
     returns=(
         ("check", "Consul's description of the check. In check mode, its new definition."),
         RETURNS_OPERATION,

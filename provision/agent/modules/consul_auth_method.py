@@ -40,7 +40,7 @@ def _find(consul: Consul, args: Mapping[str, Any]) -> Optional[Dict[str, Any]]:
     return find_acl(consul, "/acl/auth-method/" + quote(args["name"], safe=""))
 
 
-def _holds(current: Any, requested: Mapping[str, Any]) -> bool:
+def _same_config(current: Any, requested: Mapping[str, Any]) -> bool:
     # Consul adds omitted settings with empty values.
     return _without_empty(current or {}) == _without_empty(requested)
 
@@ -55,7 +55,7 @@ _KIND = Kind(
     fields=(
         Field("name", "Name"),
         Field("type", "Type"),
-        Field("config", "Config", same=_holds),
+        Field("config", "Config", same=_same_config),
         Field("description", "Description"),
         Field("display_name", "DisplayName"),
         Field("max_token_ttl", "MaxTokenTTL", same=same_duration),

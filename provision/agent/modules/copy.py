@@ -78,7 +78,7 @@ SPEC = Spec(
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     if args["files"]:
-        return _several(task)
+        return _copy_batch(task)
     if args["remote_src"] and args["content"] is None:
         return _remote(task)
     content: Union[bytes, IncomingContent, None] = None
@@ -120,7 +120,7 @@ def _verified(task: ModuleTask, content: IncomingContent, checksum: str) -> Iter
         )
 
 
-def _several(task: ModuleTask) -> Dict[str, Any]:
+def _copy_batch(task: ModuleTask) -> Dict[str, Any]:
     """Copy several files. The result only contains those that changed or failed."""
     results = []
     start = 0
@@ -129,7 +129,7 @@ def _several(task: ModuleTask) -> Dict[str, Any]:
         args = dict(task.args, files=None, **given)
         content = task.blob[start:end]
         start = end
-        if _is_there(args, content):
+        if _is_up_to_date(args, content):
             continue
         subtask = ModuleTask(args, task.check, task.diff, content, task.env, task.emit)
         try:
@@ -145,7 +145,7 @@ def _several(task: ModuleTask) -> Dict[str, Any]:
     return dict(failed, changed=changed, files=results)
 
 
-def _is_there(args: Dict[str, Any], content: bytes) -> bool:
+def _is_up_to_date(args: Dict[str, Any], content: bytes) -> bool:
     """Return whether a file is up to date. This takes a quarter of the time of ``run``."""
     dest = args["dest"]
     try:
@@ -231,7 +231,7 @@ def put(
     if exists and not args["force"]:
         return {"changed": False, "dest": dest, "src": source, "msg": "file already exists"}
     replaced_link = os.path.islink(dest)
-    present = exists and not replaced_link and _holds(dest, checksum, args.get("size"))
+    present = exists and not replaced_link and _has_content(dest, checksum, args.get("size"))
     if present:
         change = permissions.apply(dest, args, task.check)
         result["changed"] = change.changed
@@ -261,7 +261,7 @@ def put(
     return dict(result, **file_info.describe(dest))
 
 
-def _holds(path: str, checksum: str, size: Optional[int]) -> bool:
+def _has_content(path: str, checksum: str, size: Optional[int]) -> bool:
     """Return whether a file has this content. Its size may also be known."""
     if size is not None and os.path.getsize(path) != size:
         return False

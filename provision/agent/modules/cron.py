@@ -12,7 +12,7 @@ from provision.agent import files, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-_SPECIAL = ("annually", "daily", "hourly", "monthly", "reboot", "weekly", "yearly")
+_SPECIAL_TIMES = ("annually", "daily", "hourly", "monthly", "reboot", "weekly", "yearly")
 
 SPEC = Spec(
     name="cron",
@@ -30,7 +30,7 @@ SPEC = Spec(
         Param("day", "Day of the month, 1-31.", default="*", aliases=("dom",)),
         Param("month", "1-12.", default="*"),
         Param("weekday", "0-6. 0 is Sunday.", default="*", aliases=("dow",)),
-        Param("special_time", "A keyword instead of the time fields.", choices=_SPECIAL),
+        Param("special_time", "A keyword instead of the time fields.", choices=_SPECIAL_TIMES),
         Param("disabled", "Comment the job out.", type="bool", default=False),
         Param("env", "Manage a variable instead of a job.", type="bool", default=False),
         Param("insertbefore", "Insert a new variable before this one."),
@@ -49,8 +49,8 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/cron_module.html",
 )
 
-_TIMES = ("minute", "hour", "day", "month", "weekday")
-_MARK = "#Ansible: "
+_TIME_FIELDS = ("minute", "hour", "day", "month", "weekday")
+_NAME_PREFIX = "#Ansible: "
 _VARIABLE = re.compile(r"^\s*([A-Za-z_]\w*)\s*=")
 
 
@@ -61,8 +61,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         path = os.path.join("/etc/cron.d", path)
     if path and not args["user"] and args["state"] == "present" and not args["env"]:
         raise task.fail("a cron_file needs user: the user that runs the job")
-    if args["special_time"] and any(args[part] != "*" for part in _TIMES):
-        raise task.fail(f"special_time cannot be combined with {', '.join(_TIMES)}")
+    if args["special_time"] and any(args[part] != "*" for part in _TIME_FIELDS):
+        raise task.fail(f"special_time cannot be combined with {', '.join(_TIME_FIELDS)}")
     if "\n" in (args["job"] or "") or "\n" in args["name"]:
         raise task.fail("a cron job and its name must not contain newlines")
     before = _read(task, path)
@@ -71,7 +71,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     after = "".join(line + "\n" for line in lines)
     result: Dict[str, Any] = {
         "changed": after != before,
-        "jobs": [line[len(_MARK) :] for line in lines if line.startswith(_MARK)],
+        "jobs": [line[len(_NAME_PREFIX) :] for line in lines if line.startswith(_NAME_PREFIX)],
         "envs": [match.group(1) for match in map(_VARIABLE.match, lines) if match],
     }
     if args["cron_file"]:
@@ -124,7 +124,7 @@ def _write(task: ModuleTask, path: Optional[str], before: str, after: str) -> No
 
 
 def _edit_job(args: Dict[str, Any], lines: List[str], with_user: bool) -> List[str]:
-    mark = _MARK + args["name"]
+    mark = _NAME_PREFIX + args["name"]
     job = _job(args, with_user) if args["state"] == "present" else None
     out: List[str] = []
     placed = False
@@ -147,7 +147,7 @@ def _job(args: Dict[str, Any], with_user: bool) -> str:
     if args["special_time"]:
         when = "@" + args["special_time"]
     else:
-        when = " ".join(args[key] for key in _TIMES)
+        when = " ".join(args[key] for key in _TIME_FIELDS)
     user = f"{args['user']} " if with_user else ""
     return f"{'#' if args['disabled'] else ''}{when} {user}{args['job']}"
 

@@ -53,7 +53,7 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/deb822_repository_module.html",
 )
 
-_PARTS = "/etc/apt/sources.list.d"
+_SOURCES_FOLDER = "/etc/apt/sources.list.d"
 _KEYRINGS = "/etc/apt/keyrings"
 _FIELDS = (
     "enabled",
@@ -82,7 +82,7 @@ _NAMES = {"uris": "URIs", "pdiffs": "PDiffs", "inrelease_path": "InRelease-Path"
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     slug = "".join(c if c.isalnum() or c in "-." else "-" for c in args["name"].lower())
-    dest = os.path.join(_PARTS, slug + ".sources")
+    dest = os.path.join(_SOURCES_FOLDER, slug + ".sources")
     present = [
         os.path.join(_KEYRINGS, slug + end)
         for end in (".asc", ".gpg")

@@ -119,9 +119,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         if " " in name and not any(sign in name for sign in "@<>="):
             raise task.fail(f"'{name}' has spaces: give several packages as a list")
     if args["list"]:
-        return {"changed": False, "msg": "", "results": _listed(task)}
+        return {"changed": False, "msg": "", "results": _list_packages(task)}
     if args["update_cache"] and not task.check:
-        _must(task, ["makecache", "--refresh"])
+        _run_checked(task, ["makecache", "--refresh"])
     if args["update_cache"] and not names:
         return {"changed": False, "msg": "Cache updated", "results": [], "rc": 0}
     state = args["state"] or ("absent" if args["autoremove"] else "present")
@@ -136,9 +136,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     new: List[str] = []
     removed: List[str] = []
     for words in steps:
-        completed = _must(task, words)
+        completed = _run_checked(task, words)
         if task.check or args["download_only"]:
-            installs, removals = rpm.planned(completed.stdout, before)
+            installs, removals = rpm.parse_transaction(completed.stdout, before)
             new += installs
             removed += removals
     if steps and not task.check and not args["download_only"]:
@@ -217,7 +217,7 @@ def _is_older(task: ModuleTask, name: str, present: List[rpm.Package]) -> bool:
     return "\nDowngrading:" in _dnf(task, ["install", name], plan=True).stdout
 
 
-def _must(task: ModuleTask, words: List[str]) -> Completed:
+def _run_checked(task: ModuleTask, words: List[str]) -> Completed:
     """Run dnf. Raises ModuleFailed with the reason that dnf gives."""
     completed = _dnf(task, words, plan=task.check)
     text = completed.stdout + completed.stderr
@@ -292,11 +292,11 @@ def _words(value: Any) -> List[str]:
     return [part.strip() for text in texts for part in text.split(",") if part.strip()]
 
 
-def _listed(task: ModuleTask) -> List[Dict[str, str]]:
+def _list_packages(task: ModuleTask) -> List[Dict[str, str]]:
     """Return the packages that the parameter ``list`` selects."""
     pattern = task.args["list"]
     if pattern in ("repos", "repositories"):
-        rows = _must(task, ["repolist", "--enabled"]).stdout.splitlines()
+        rows = _run_checked(task, ["repolist", "--enabled"]).stdout.splitlines()
         names = [row.split()[0] for row in rows if row.strip() and not row.startswith("repo id")]
         return [{"repoid": name, "state": "enabled"} for name in names]
     form = "|".join(f"%{{{'repoid' if name == 'repo' else name}}}" for name in _FIELDS)
@@ -304,7 +304,7 @@ def _listed(task: ModuleTask) -> List[Dict[str, str]]:
     selection = [_LISTS.get(pattern, pattern)]
     results = []
     for option in (["--installed"], ["--available"]) if pattern not in _LISTS else ([],):
-        for row in _must(task, [*query, *option, *selection]).stdout.splitlines():
+        for row in _run_checked(task, [*query, *option, *selection]).stdout.splitlines():
             if row.count("|") == len(_FIELDS) - 1:
                 package = dict(zip(_FIELDS, row.split("|")))
                 package["envra"] = "{epoch}:{name}-{version}-{release}.{arch}".format(**package)

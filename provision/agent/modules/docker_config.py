@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict
 
 from provision.agent.docker.connection import COLLECTION, with_engine
-from provision.agent.docker.stored_data import params, runner
+from provision.agent.docker.stored_data import make_run_function, params
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -35,4 +35,4 @@ def _template(task: ModuleTask) -> Dict[str, Any]:
     return {"Templating": {"Name": driver}} if driver else {}
 
 
-run = with_engine(runner("config", _template))
+run = with_engine(make_run_function("config", _template))

@@ -15,7 +15,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 
-_BRIEF = {
+_SUMMARY_KEYS = {
     "containers": ("Id", "Image", "Command", "Created", "Status", "Ports", "Names"),
     "images": ("Id", "RepoTags", "Created", "Size"),
     "networks": ("Id", "Driver", "Name", "Scope"),
@@ -61,9 +61,9 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         failure.result["can_talk_to_docker"] = False
         raise
     result: Dict[str, Any] = {"changed": False, "can_talk_to_docker": True, "host_info": info}
-    for kind, keys in _BRIEF.items():
+    for kind, keys in _SUMMARY_KEYS.items():
         if args[kind]:
-            objects = _listed(engine, kind, args)
+            objects = _list_objects(engine, kind, args)
             result[kind] = objects if args["verbose_output"] else select_keys(objects, keys)
     if args["disk_usage"]:
         usage = engine.get("/system/df")
@@ -76,7 +76,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
 run = with_engine(_run)
 
 
-def _listed(engine: Engine, kind: str, args: Dict[str, Any]) -> Any:
+def _list_objects(engine: Engine, kind: str, args: Dict[str, Any]) -> Any:
     query = {"filters": engine_filters(args[kind + "_filters"])}
     if kind == "containers":
         return engine.get("/containers/json", dict(query, all=args["containers_all"]))

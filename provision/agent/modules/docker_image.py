@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict, List, Optional
 
 from provision.agent import safe_path
-from provision.agent.docker.archive import holds, save
+from provision.agent.docker.archive import contains_exactly, save
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.images import content_of, find_image, load, pull, push, tag
 from provision.agent.docker.registries import full_name, is_id, split_name
@@ -151,7 +151,7 @@ def _archive(
     task: ModuleTask, engine: Engine, image: Optional[Dict[str, Any]], actions: List[str]
 ) -> bool:
     path, name = task.args["archive_path"], _name(task)
-    if image and holds(path, {name: content_of(image)}):
+    if image and contains_exactly(path, {name: content_of(image)}):
         return False
     actions.append(f"Archived image {name} to {path}")
     if not task.check:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, List
 
-from provision.agent.docker.archive import holds, save
+from provision.agent.docker.archive import contains_exactly, save
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.images import content_of, find_image
 from provision.agent.docker.registries import full_name, is_id
@@ -54,7 +54,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
             raise task.fail(f"there is no image {reference} on this Engine")
         images.append(image)
         contents[reference] = content_of(image)
-    changed = args["force"] or not holds(args["path"], contents)
+    changed = args["force"] or not contains_exactly(args["path"], contents)
     if changed and not task.check:
         save(engine, list(contents), args["path"])
     actions = [f"Wrote {', '.join(contents)} to {args['path']}"] if changed else []

@@ -43,7 +43,11 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     before = find_image(engine, args["name"], args["tag"])
     after = before
     actions = []
-    if args["pull"] == "always" or before is None or not _is_for(before, args["platform"]):
+    if (
+        args["pull"] == "always"
+        or before is None
+        or not _matches_platform(before, args["platform"])
+    ):
         actions.append(f"Pulled image {full_name(args['name'], args['tag'])}")
         if not task.check:
             pull(engine, args["name"], args["tag"], args["platform"])
@@ -63,7 +67,7 @@ def _identity(image: Optional[Dict[str, Any]]) -> Dict[str, Any]:
     return {"exists": False} if image is None else {"id": image["Id"]}
 
 
-def _is_for(image: Dict[str, Any], platform: Optional[str]) -> bool:
+def _matches_platform(image: Dict[str, Any], platform: Optional[str]) -> bool:
     if not platform:
         return True
     system, _, rest = platform.partition("/")

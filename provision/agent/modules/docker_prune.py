@@ -74,7 +74,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         answer = patient.post(
             f"/{kind}/prune", query={"filters": engine_filters(args[kind + "_filters"])}
         )
-        _note(result, kind, answer.get(key) or [])
+        _record_removed(result, kind, answer.get(key) or [])
         if space:
             result[kind + "_space_reclaimed"] = answer["SpaceReclaimed"]
     if args["builder_cache"]:
@@ -85,7 +85,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
             "keep-storage": None if keep is None else size("builder_cache_keep_storage", keep),
         }
         answer = patient.post("/build/prune", query=query)
-        _note(result, "builder_cache_caches_deleted", answer.get("CachesDeleted") or [])
+        _record_removed(result, "builder_cache_caches_deleted", answer.get("CachesDeleted") or [])
         result["builder_cache_space_reclaimed"] = answer["SpaceReclaimed"]
     return result
 
@@ -93,6 +93,6 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
 run = with_engine(_run)
 
 
-def _note(result: Dict[str, Any], name: str, removed: List[Any]) -> None:
+def _record_removed(result: Dict[str, Any], name: str, removed: List[Any]) -> None:
     result[name] = removed
     result["changed"] = result["changed"] or bool(removed)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from provision.agent.docker.connection import COLLECTION, with_engine
-from provision.agent.docker.stored_data import params, runner
+from provision.agent.docker.stored_data import make_run_function, params
 from provision.agent.spec import Spec
 
 SPEC = Spec(
@@ -20,4 +20,4 @@ SPEC = Spec(
 )
 
 
-run = with_engine(runner("secret", lambda task: {}))
+run = with_engine(make_run_function("secret", lambda task: {}))

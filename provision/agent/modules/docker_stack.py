@@ -10,7 +10,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-SHARED = (
+SHARED_PARAMS = (
     Param("name", "The stack's name.", required=True),
     Param("state", default="present", choices=("present", "absent")),
     Param("prune", "Remove services that are not in the files.", type="bool", default=False),
@@ -57,7 +57,7 @@ SPEC = Spec(
     collection=COLLECTION,
     summary="Deploy a stack from prepared objects.",
     params=(
-        *SHARED,
+        *SHARED_PARAMS,
         Param(
             "services", "Specs of services, with names instead of IDs.", type="list", elements="raw"
         ),

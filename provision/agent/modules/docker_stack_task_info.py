@@ -9,7 +9,7 @@ from typing import Any, Dict, List, Tuple
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
 from provision.agent.docker.service_fields import without_digest
-from provision.agent.docker.stack_parts import owned
+from provision.agent.docker.stack_parts import stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.swarm import require_manager
 from provision.agent.engine_api import Engine
@@ -47,7 +47,9 @@ _AGES: Tuple[Tuple[float, str], ...] = (
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     require_manager(engine)
     stack = task.args["name"]
-    services = {item["ID"]: item["Spec"]["Name"] for item in owned(engine, "services", stack)}
+    services = {
+        item["ID"]: item["Spec"]["Name"] for item in stack_objects(engine, "services", stack)
+    }
     if not services:
         raise task.fail(f"there is no stack {stack} in this swarm")
     nodes = {node["ID"]: node["Description"]["Hostname"] for node in engine.get("/nodes")}

@@ -62,14 +62,14 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     )
     identity = {"cluster_id": member.cluster_id, "node_id": member.node_id or None}
     if not flags["docker_swarm_manager"]:
-        raise ModuleFailed(_why_not(member), changed=False, **flags, **identity)
+        raise ModuleFailed(_not_manager_reason(member), changed=False, **flags, **identity)
     return dict(flags, changed=False, **identity, **_facts(task, engine))
 
 
 run = with_engine(_run)
 
 
-def _why_not(member: Membership) -> str:
+def _not_manager_reason(member: Membership) -> str:
     if member.inactive:
         return f"node {member.name} is not in a swarm"
     if member.active:

@@ -69,7 +69,7 @@ def _create(task: ModuleTask, engine: Engine, desired: Desired) -> Dict[str, Any
         raise task.fail(f"service {task.args['name']} does not exist and image is not given")
     spec = desired.spec({})
     if not task.check:
-        _make(task, engine, spec)
+        _request_creation(task, engine, spec)
         _wait(task, engine, True)
     return _result(task, "Service created", desired, spec, {"exists": (False, True)}, False)
 
@@ -83,7 +83,7 @@ def _change(
     path = f"/services/{segment(service['ID'])}"
     if rebuild and not task.check:
         engine.delete(path)
-        _make(task, engine, spec)
+        _request_creation(task, engine, spec)
     elif changed and not task.check:
         query = {"registryAuthFrom": "spec"}
         headers = _login(task, spec)
@@ -94,7 +94,7 @@ def _change(
     return _result(task, text, desired, spec, changed, rebuild)
 
 
-def _make(task: ModuleTask, engine: Engine, spec: Mapping[str, Any]) -> None:
+def _request_creation(task: ModuleTask, engine: Engine, spec: Mapping[str, Any]) -> None:
     engine.request("POST", "/services/create", None, spec, _login(task, spec))
 
 

@@ -282,11 +282,11 @@ def _link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
         if before == "directory":
             with safe_path.pinned_name(path) as name:
                 os.rmdir(name)
-        _put(task, path, lambda name: os.symlink(src, name))
+        _link_atomically(task, path, lambda name: os.symlink(src, name))
     _attributes(task, path, change)
 
 
-def _hard(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     args = task.args
     src = args["src"]
     if src is None:
@@ -309,11 +309,11 @@ def _hard(task: ModuleTask, path: str, before: str, change: _Change) -> None:
             return
         files.existing_parent(task, path)
         with safe_path.pinned_name(src) as source:
-            _put(task, path, lambda name: os.link(source, name))
+            _link_atomically(task, path, lambda name: os.link(source, name))
     _attributes(task, path, change)
 
 
-def _put(task: ModuleTask, path: str, make: Any) -> None:
+def _link_atomically(task: ModuleTask, path: str, make: Any) -> None:
     """Create a link with a temporary name and rename it, so that the path always exists."""
     with safe_path.pinned_name(path) as name:
         temporary = os.path.join(os.path.dirname(name), f".provision-{os.getpid()}.tmp")
@@ -330,7 +330,7 @@ _STATES = {
     "absent": _absent,
     "directory": _directory,
     "file": _file,
-    "hard": _hard,
+    "hard": _hard_link,
     "link": _link,
     "touch": _touch,
 }

@@ -100,14 +100,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             continue
         if args["file_type"] != "any" and not _TYPES[args["file_type"]](info.st_mode):
             continue
-        if not _far_enough(age, now - getattr(info, "st_" + args["age_stamp"])):
+        if not _meets_limit(age, now - getattr(info, "st_" + args["age_stamp"])):
             continue
-        if args["mode"] is not None and not _permitted(args, info):
+        if args["mode"] is not None and not _matches_mode(args, info):
             continue
         if stat.S_ISREG(info.st_mode):
-            if not _far_enough(size, info.st_size):
+            if not _meets_limit(size, info.st_size):
                 continue
-            if contains and not _holds(path, contains, args):
+            if contains and not _matches_content(path, contains, args):
                 continue
         elif contains:
             continue
@@ -162,7 +162,7 @@ def _quantity(task: ModuleTask, name: str, units: Dict[str, int], default: str) 
     return float(int(match.group(1)) * units[match.group(2) or default])
 
 
-def _far_enough(limit: Optional[float], value: float) -> bool:
+def _meets_limit(limit: Optional[float], value: float) -> bool:
     if limit is None:
         return True
     return value >= limit if limit >= 0 else value <= -limit
@@ -185,13 +185,13 @@ def _names(task: ModuleTask, key: str) -> Optional[Callable[[str], bool]]:
     return lambda name: any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
 
 
-def _permitted(args: Dict[str, Any], info: os.stat_result) -> bool:
+def _matches_mode(args: Dict[str, Any], info: os.stat_result) -> bool:
     present = stat.S_IMODE(info.st_mode)
     requested = modes.parse_mode(args["mode"], 0, stat.S_ISDIR(info.st_mode))
     return present == requested if args["exact_mode"] else bool(present & requested)
 
 
-def _holds(path: str, pattern: "Pattern[str]", args: Dict[str, Any]) -> bool:
+def _matches_content(path: str, pattern: "Pattern[str]", args: Dict[str, Any]) -> bool:
     errors = "surrogateescape" if args["encoding"] is None else "strict"
     try:
         with open(path, encoding=args["encoding"] or "utf-8", errors=errors) as file:

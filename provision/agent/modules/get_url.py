@@ -71,7 +71,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     into = os.path.isdir(dest) or dest.endswith("/")
     if into:
         dest = os.path.join(dest, _name(args["url"]))
-    expected = _expected(task)
+    expected = _expected_checksum(task)
     result: Dict[str, Any] = {
         "changed": False,
         "url": http_request.without_password(args["url"]),
@@ -81,7 +81,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if conditional and expected:
         if files.digest(dest, expected[0]) == expected[1]:
             result.update(checksum_src=None, checksum_dest=None)
-            return _keep(task, dest, result, start)
+            return _keep_existing(task, dest, result, start)
         conditional = False
     headers = {}
     if conditional and not into:
@@ -92,11 +92,11 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         headers["Cache-Control"] = "no-cache"
     parent = files.existing_parent(task, dest)
     if task.check or not parent:
-        return _foreseen(task, dest, headers, conditional, result, start)
+        return _check_mode_result(task, dest, headers, conditional, result, start)
     return _fetch(task, dest, expected, headers, result, start)
 
 
-def _foreseen(
+def _check_mode_result(
     task: ModuleTask,
     dest: str,
     headers: Dict[str, str],
@@ -120,7 +120,7 @@ def _foreseen(
                 status_code=response.status,
             )
         if length in ("", str(os.path.getsize(dest))):
-            return dict(_keep(task, dest, result, start), status_code=response.status)
+            return dict(_keep_existing(task, dest, result, start), status_code=response.status)
     return dict(result, changed=True, msg="the file would be downloaded")
 
 
@@ -129,7 +129,9 @@ def _name(url: str) -> str:
     return os.path.basename(path.rstrip("/")) or "index.html"
 
 
-def _keep(task: ModuleTask, dest: str, result: Dict[str, Any], start: float) -> Dict[str, Any]:
+def _keep_existing(
+    task: ModuleTask, dest: str, result: Dict[str, Any], start: float
+) -> Dict[str, Any]:
     change = permissions.apply(dest, task.args, task.check)
     result.update(file_info.describe(dest), changed=change.changed)
     result.update(msg="file already exists", elapsed=int(time.monotonic() - start))
@@ -157,7 +159,7 @@ def _fetch(
         except ModuleFailed as error:
             if error.result.get("status_code") == 304:
                 message = "HTTP Error 304: Not Modified"
-                return dict(_keep(task, dest, result, start), status_code=304, msg=message)
+                return dict(_keep_existing(task, dest, result, start), status_code=304, msg=message)
             raise
         result["status_code"] = response.status
         result["checksum_src"] = files.digest(temporary)
@@ -184,7 +186,7 @@ def _fetch(
     return dict(result, msg=f"OK ({described['size']} bytes)", src=result["url"])
 
 
-def _expected(task: ModuleTask) -> Optional[Tuple[str, str]]:
+def _expected_checksum(task: ModuleTask) -> Optional[Tuple[str, str]]:
     """Return algorithm and hex digest from ``checksum``, or from the file that it names."""
     text = task.args["checksum"].strip()
     if not text:

@@ -21,7 +21,7 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/getent_module.html",
 )
 
-_MEANING = {
+_EXIT_CODE_REASONS = {
     1: "a wrong argument, or the database is unknown",
     2: "there is no such entry",
     3: "this database cannot be listed",
@@ -46,7 +46,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     elif completed.rc == 2 and not args["fail_key"] and args["key"] is not None:
         entries[args["key"]] = None
     else:
-        why = completed.stderr.strip() or _MEANING.get(completed.rc, f"exit status {completed.rc}")
+        why = completed.stderr.strip() or _EXIT_CODE_REASONS.get(
+            completed.rc, f"exit status {completed.rc}"
+        )
         key = f" {args['key']}" if args["key"] is not None else ""
         raise task.fail(f"getent {args['database']}{key}: {why}", rc=completed.rc)
     result: Dict[str, Any] = {"changed": False, "ansible_facts": {name: entries}}

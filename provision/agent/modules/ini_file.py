@@ -157,7 +157,7 @@ class Style(NamedTuple):
     def matches(self, line: str, other: str) -> bool:
         if line == other:
             return True
-        return self.lenient and _squeezed(line) == _squeezed(other)
+        return self.lenient and _strip_spaces(line) == _strip_spaces(other)
 
 
 class Section:
@@ -194,7 +194,7 @@ class Document:
         """Return the first section with this name and the required options."""
         for section in self.sections:
             if section.name == name and all(
-                _has(section, option, values) for option, values in required
+                _has_option(section, option, values) for option, values in required
             ):
                 return section
         return None
@@ -291,7 +291,7 @@ def _option(option: str) -> "re.Pattern[str]":
     return re.compile(r"^[ \t]*" + _name(option))
 
 
-def _has(section: Section, option: str, values: Sequence[Optional[str]]) -> bool:
+def _has_option(section: Section, option: str, values: Sequence[Optional[str]]) -> bool:
     pattern = _option(option)
     have = [value_of(line) for line in section.lines if pattern.match(line)]
     return all(value in have for value in values) if values else bool(have)
@@ -309,6 +309,6 @@ def _with_newline(line: str) -> str:
     return line if line.endswith("\n") else line + "\n"
 
 
-def _squeezed(line: str) -> str:
+def _strip_spaces(line: str) -> str:
     name, equals, value = line.partition("=")
     return f"{name.strip()}{equals}{value.strip()}"

@@ -67,11 +67,11 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             entry
             for entry in entries
             if not _names(entry, name)
-            or (requested and not any(_same_use(entry, key) for key in requested))
+            or (requested and not any(_replace_each_other(entry, key) for key in requested))
         ]
     else:
         for entry in requested:
-            remaining = _with(remaining, entry, name, args["hash_host"])
+            remaining = _with_key(remaining, entry, name, args["hash_host"])
     after = (
         "".join(_with_newline(entry.line) for entry in remaining)
         if remaining != entries
@@ -146,7 +146,7 @@ def _names(entry: _Entry, name: str) -> bool:
     return name in hosts.lower().split(",")
 
 
-def _same_use(entry: _Entry, other: _Entry) -> bool:
+def _replace_each_other(entry: _Entry, other: _Entry) -> bool:
     """Return whether these keys replace each other. A host can have several authorities."""
     if (entry.kind, entry.marker) != (other.kind, other.marker):
         return False
@@ -161,9 +161,9 @@ def _digest(salt: str, name: str) -> Optional[str]:
     return base64.b64encode(hmac.new(key, name.encode(), hashlib.sha1).digest()).decode()
 
 
-def _with(entries: List[_Entry], new: _Entry, name: str, hashed: bool) -> List[_Entry]:
+def _with_key(entries: List[_Entry], new: _Entry, name: str, hashed: bool) -> List[_Entry]:
     """Return the entries with this key of the host. It replaces one of the same type."""
-    same = [entry for entry in entries if _same_use(entry, new) and _names(entry, name)]
+    same = [entry for entry in entries if _replace_each_other(entry, new) and _names(entry, name)]
     for entry in same:
         if entry.key == new.key and hashed == entry.hosts.startswith("|1|"):
             return entries

@@ -60,7 +60,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail("state=present needs line")
     before = editing.load(task, args["create"])
     lines = editing.lines_of(before or "")
-    lines, msg = _place(task, lines, find)
+    lines, msg = _place_line(task, lines, find)
     after = "".join(lines)
     result = _finish(task, before, after if msg or before is not None else None, msg)
     if args["regexp"] == "" or args["search_string"] == "":
@@ -112,7 +112,9 @@ def _absent(task: ModuleTask, find: Optional[_Finder]) -> Dict[str, Any]:
     return dict(result, found=removed)
 
 
-def _place(task: ModuleTask, lines: List[str], find: Optional[_Finder]) -> Tuple[List[str], str]:
+def _place_line(
+    task: ModuleTask, lines: List[str], find: Optional[_Finder]
+) -> Tuple[List[str], str]:
     """Return the new lines, and a description of the change ("" for none)."""
     args = task.args
     new_line: str = args["line"]

@@ -76,7 +76,7 @@ _NAME = re.compile(r"^\s*([A-Za-z0-9][A-Za-z0-9._-]*)\s*(\[[^]]*\])?\s*(.*)$")
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    names = recombined(args["name"] or [])
+    names = join_specifiers(args["name"] or [])
     _check(task, names)
     creation: Optional[Completed] = None
     if args["virtualenv"] and not _has_pip(args["virtualenv"]):
@@ -112,7 +112,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return _result(task, names, changed or creation is not None, command, completed)
 
 
-def recombined(words: List[str]) -> List[str]:
+def join_specifiers(words: List[str]) -> List[str]:
     """Join names and version specifiers that a list with commas has separated."""
     out: List[str] = []
     for word in words:
@@ -223,12 +223,14 @@ def _would_change(task: ModuleTask, pip: List[str], names: List[str]) -> bool:
         return True
     listed = _run(task, [*pip, "list", "--format=freeze"]).stdout
     installed = {
-        _normal(name): version
+        _normalize_name(name): version
         for name, _, version in (line.partition("==") for line in listed.splitlines())
     }
     for name in names:
         match = _NAME.match(name)
-        have = installed.get(_normal(match.group(1))) if match and "://" not in name else None
+        have = (
+            installed.get(_normalize_name(match.group(1))) if match and "://" not in name else None
+        )
         if state == "absent":
             if have is not None:
                 return True
@@ -239,7 +241,7 @@ def _would_change(task: ModuleTask, pip: List[str], names: List[str]) -> bool:
     return False
 
 
-def _normal(name: str) -> str:
+def _normalize_name(name: str) -> str:
     """Normalize a name as in PEP 503."""
     return re.sub(r"[-_.]+", "-", name).lower()
 

@@ -8,7 +8,7 @@ from provision.agent.modules import systemd
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-_UNUSED = ("arguments", "pattern", "runlevel", "sleep")
+_UNUSED_PARAMS = ("arguments", "pattern", "runlevel", "sleep")
 
 SPEC = Spec(
     name="service",
@@ -28,7 +28,7 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     parameters = {param.name for param in systemd.SPEC.params}
-    unused = [name for name in _UNUSED if task.args[name] not in (None, "default")]
+    unused = [name for name in _UNUSED_PARAMS if task.args[name] not in (None, "default")]
     task.args = {name: value for name, value in task.args.items() if name in parameters}
     result = systemd.run(task)
     if unused:

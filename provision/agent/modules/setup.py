@@ -43,7 +43,7 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    collectors = subsets.chosen(args["gather_subset"])
+    collectors = subsets.select_collectors(args["gather_subset"])
     own = local.Local({}, [])
     if "local" in collectors:
         own = local.collect(args["fact_path"], lambda path: task.run([path]))

@@ -36,7 +36,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     value: Optional[str] = None
     if args["state"] == "present":
-        value = _normal(_kernel_word(args["value"]))
+        value = _normalize_value(_kernel_word(args["value"]))
     path = safe_path.resolve(args["sysctl_file"])
     before = files.read_bytes(path).decode() if os.path.exists(path) else ""
     after = _edit(before, args["name"], value)
@@ -58,7 +58,7 @@ def _kernel_word(value: str) -> str:
     return {"true": "1", "yes": "1", "false": "0", "no": "0"}.get(value.lower(), value)
 
 
-def _normal(value: str) -> str:
+def _normalize_value(value: str) -> str:
     return " ".join(value.split())
 
 
@@ -74,7 +74,7 @@ def _edit(text: str, name: str, value: Optional[str]) -> str:
             out.append(line)
         elif value is not None and not placed:
             placed = True
-            same = _normal(match.group(2)) == value
+            same = _normalize_value(match.group(2)) == value
             out.append(line if same else f"{name}={value}\n")
     if value is not None and not placed:
         if out and not out[-1].endswith("\n"):
@@ -87,7 +87,7 @@ def _set(task: ModuleTask, name: str, value: str) -> bool:
     path = "/proc/sys/" + (name if "/" in name else name.replace(".", "/"))
     try:
         with open(path) as file:
-            if _normal(file.read()) == value:
+            if _normalize_value(file.read()) == value:
                 return False
         if not task.check:
             with open(path, "w") as file:

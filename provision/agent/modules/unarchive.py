@@ -136,7 +136,7 @@ def _unpack(
         with archives.members(source, result["src"]) as members:
             for member in members:
                 count += 1
-                path = place_of(member, dest, options)
+                path = destination_of(member, dest, options)
                 if path is None:
                     continue
                 name = os.path.relpath(path, dest) if options.strip else member.name
@@ -203,7 +203,7 @@ def options_from(extra: List[str], **options: Any) -> Options:
     return Options(exclude=exclude, strip=strip, same_owner=same_owner, **options)
 
 
-def place_of(member: Member, dest: str, options: Options) -> Optional[str]:
+def destination_of(member: Member, dest: str, options: Options) -> Optional[str]:
     """Return a member's path on the node, or None if it is excluded.
 
     Raises:
@@ -229,10 +229,14 @@ def _matches(name: str, patterns: List[str]) -> bool:
     """Return whether the name, or a directory above it, matches a pattern."""
     parts = name.split("/")
     above = ["/".join(parts[:count]) for count in range(1, len(parts) + 1)]
-    return any(fnmatch.fnmatchcase(part, _plain(pattern)) for pattern in patterns for part in above)
+    return any(
+        fnmatch.fnmatchcase(part, _normalize_pattern(pattern))
+        for pattern in patterns
+        for part in above
+    )
 
 
-def _plain(pattern: str) -> str:
+def _normalize_pattern(pattern: str) -> str:
     return (pattern[2:] if pattern.startswith("./") else pattern).rstrip("/")
 
 
@@ -327,7 +331,7 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
 def hard_target(member: Member, dest: str, options: Options) -> str:
     """Return the path of a hard link's target. Raises ModuleFailed if it is outside ``dest``."""
     named = member._replace(name=member.target)
-    path = place_of(named, dest, options._replace(include=[], exclude=[]))
+    path = destination_of(named, dest, options._replace(include=[], exclude=[]))
     if path is None:
         raise ModuleFailed(f"the archive's hard link '{member.name}' has no target")
     _check_inside(path, dest, member)

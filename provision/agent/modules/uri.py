@@ -82,7 +82,7 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/uri_module.html",
 )
 
-_POLICY = {"yes": "all", "True": "all", "no": "none", "False": "none", "urllib2": "safe"}
+_REDIRECT_ALIASES = {"yes": "all", "True": "all", "no": "none", "False": "none", "urllib2": "safe"}
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
@@ -108,7 +108,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         method=args["method"].upper(),
         body=body,
         headers=headers,
-        redirects=_POLICY.get(args["follow_redirects"], args["follow_redirects"]),
+        redirects=_REDIRECT_ALIASES.get(args["follow_redirects"], args["follow_redirects"]),
     )
     start = time.monotonic()
     try:

@@ -143,7 +143,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         result["changed"] = True
     if args["generate_ssh_key"]:
         ensure_ssh_key(task, result)
-    return _described(task, result)
+    return _add_account_details(task, result)
 
 
 def _run(task: ModuleTask, command: List[str], fine: Tuple[int, ...] = (0,)) -> Dict[str, Any]:
@@ -312,7 +312,7 @@ def _make_home(task: ModuleTask) -> bool:
     return True
 
 
-def _described(task: ModuleTask, result: Dict[str, Any]) -> Dict[str, Any]:
+def _add_account_details(task: ModuleTask, result: Dict[str, Any]) -> Dict[str, Any]:
     args = task.args
     account = accounts.find(args["name"])
     if account:

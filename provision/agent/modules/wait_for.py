@@ -78,7 +78,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         task.emit(f"waiting for {args['timeout']} s to pass\n")
         time.sleep(max(0.0, args["timeout"] - (time.monotonic() - start)))
     else:
-        _wait(task, _look(task, result), start)
+        _wait(task, _make_check(task, result), start)
     match: Optional[Match[bytes]] = result["match"]
     info = {} if args["path"] is None else file_info.describe(args["path"])
     return {
@@ -106,7 +106,7 @@ def _wait(task: ModuleTask, look: Callable[[], bool], start: float) -> None:
     reported = False
     while not look():
         if not reported:
-            task.emit(f"waiting for {_awaited(args)}, {args['timeout']} s at most\n")
+            task.emit(f"waiting for {_describe_condition(args)}, {args['timeout']} s at most\n")
             reported = True
         remaining = deadline - time.monotonic()
         if remaining <= 0:
@@ -115,7 +115,7 @@ def _wait(task: ModuleTask, look: Callable[[], bool], start: float) -> None:
         pause *= 2
 
 
-def _awaited(args: Dict[str, Any]) -> str:
+def _describe_condition(args: Dict[str, Any]) -> str:
     subject = args["path"] or f"{args['host']}:{args['port']}"
     doing = {
         "absent": "to be absent",
@@ -129,10 +129,10 @@ def _awaited(args: Dict[str, Any]) -> str:
 
 def _timed_out(args: Dict[str, Any]) -> str:
     limit = "" if args["search_regex"] else f", {args['timeout']} s"
-    return f"Timeout when waiting for {_awaited(args)}{limit}"
+    return f"Timeout when waiting for {_describe_condition(args)}{limit}"
 
 
-def _look(task: ModuleTask, result: Dict[str, Any]) -> Callable[[], bool]:
+def _make_check(task: ModuleTask, result: Dict[str, Any]) -> Callable[[], bool]:
     """Return a function that checks the condition once."""
     args = task.args
     pattern = None

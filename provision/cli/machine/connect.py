@@ -56,7 +56,7 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
-    from provision.cluster.machine.transfer import copying
+    from provision.cluster.machine.transfer import copy_command
     from provision.cluster.reach import run
 
     machines: list[ClusterMachine] = []
@@ -65,7 +65,9 @@ def scp(
         machines.append(find_machine(ctx, name))
         return machines[-1]
 
-    with copying(find, source, target, recursive=recursive, quiet=quiet, delta=delta) as command:
+    with copy_command(
+        find, source, target, recursive=recursive, quiet=quiet, delta=delta
+    ) as command:
         return run(machines, command)
 
 
@@ -83,7 +85,7 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     Symbolic links in the folder point to files on this computer. Do not open links that somebody
     you do not trust can create.
     """
-    from provision.cluster.machine.transfer import mounting, remote, unmounting
+    from provision.cluster.machine.transfer import mount_command, remote, unmount_command
 
     remote_path = remote(source)
     if remote_path is None:
@@ -94,7 +96,7 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     name, path = remote_path
     machine = find_machine(ctx, name)
     local = Path(folder or path)
-    command = unmounting(local) if unmount else mounting(machine, path, local)
+    command = unmount_command(local) if unmount else mount_command(machine, path, local)
     return subprocess.run(command, check=False).returncode
 
 

@@ -48,7 +48,7 @@ def token_file(cluster: Cluster, *, management: bool) -> Path:
     Raises:
         UsageError: Consul has no ACLs in this cluster.
     """
-    consul = _secured(cluster)
+    consul = _require_tokens(cluster)
     name = "management" if management else "operator"
     path = cluster.store.directory / "consul" / f"{name}.token"
     cluster.store.write_file(path, token(consul, management=management))
@@ -67,7 +67,7 @@ def variables(
     Raises:
         UsageError: the server does not exist, or Consul listens only on the loopback interface.
     """
-    consul = _secured(cluster)
+    consul = _require_tokens(cluster)
     server = find(cluster, node)
     if server.consul != "server":
         raise UsageError(
@@ -153,7 +153,7 @@ def ssh(cluster: Cluster) -> list[str]:
     return [client, "-F", str(cluster.store.ssh_config)]
 
 
-def _secured(cluster: Cluster) -> ConsulTokens:
+def _require_tokens(cluster: Cluster) -> ConsulTokens:
     if cluster.consul is None:
         raise UsageError(
             "Consul in this cluster has no TLS and no ACLs, so it listens only on the loopback "

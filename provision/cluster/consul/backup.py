@@ -13,7 +13,7 @@ from typing import IO
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.access import find, ssh
-from provision.cluster.operation import SETTLE, ConsulOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.cluster.whole_file import replacing
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
@@ -29,16 +29,17 @@ _CHECK_STATUS = '[ "$code" = 200 ] || { cat "$d/response" >&2; exit 1; }'
 _FOLDER = 'd=$(mktemp -d); trap "rm -rf $d" EXIT; '
 # A follower on a busy machine may fail to forward the leader's snapshot (status 500, "connection
 # reset by peer", with Consul 1.8.7). The next attempt succeeds.
-_RETRY = "--retry 3 --retry-delay 1"
-_SAVE = (
-    f'{_FOLDER}code=$(curl -sS {_RETRY} --config - {_REQUEST}); {_CHECK_STATUS}; cat "$d/response"'
+_RETRY_OPTIONS = "--retry 3 --retry-delay 1"
+_SAVE_SCRIPT = (
+    f"{_FOLDER}code=$(curl -sS {_RETRY_OPTIONS} --config - {_REQUEST}); "
+    f'{_CHECK_STATUS}; cat "$d/response"'
 )
 _ATTEMPTS = 3
 """The number of attempts to get a complete snapshot. After a restart of servers, Consul 1.8.7 may
 send an incomplete one with status 200."""
 
-_INSPECT = 'f=$(mktemp); trap "rm -f $f" EXIT; cat >$f; consul snapshot inspect $f'
-_RESTORE = (
+_INSPECT_SCRIPT = 'f=$(mktemp); trap "rm -f $f" EXIT; cat >$f; consul snapshot inspect $f'
+_RESTORE_SCRIPT = (
     f'IFS= read -r token; {_FOLDER}cat >"$d/snapshot"; '
     'code=$(printf "%s\\n" "$token" | curl -sS --config - -X PUT --data-binary @"$d/snapshot" '
     f"{_REQUEST}); {_CHECK_STATUS}"
@@ -67,7 +68,7 @@ def save(cluster: Cluster, file: Path) -> str:
 def _save_once(cluster: Cluster, server: Node, file: Path) -> str:
     """Save one snapshot, and return the output of `consul snapshot inspect`."""
     with file.open("wb") as snapshot:
-        _run(cluster, server, _SAVE, _curl_header(cluster), stdout=snapshot)
+        _run(cluster, server, _SAVE_SCRIPT, _curl_header(cluster), stdout=snapshot)
     return inspect(cluster, file)
 
 
@@ -82,7 +83,7 @@ def inspect(cluster: Cluster, file: Path) -> str:
         content = file.read_bytes()
     except OSError as error:
         raise UsageError(f"cannot read {file}: {error.strerror}") from error
-    return _run(cluster, find(cluster, None), _INSPECT, content).decode()
+    return _run(cluster, find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
 def restore(work: ConsulOperation, file: Path) -> None:
@@ -99,7 +100,7 @@ def restore(work: ConsulOperation, file: Path) -> None:
     inspect(cluster, file)
     work.require([consul.leader, consul.autopilot])
     server = find(cluster, None)
-    _run(cluster, server, _RESTORE, _curl_header(cluster) + file.read_bytes())
+    _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
     work.say("restored the snapshot; updating tokens and agents")
     is_foreign = cluster.consul is not None and not _knows_token(work, server)
     if is_foreign:
@@ -117,7 +118,7 @@ def _knows_token(work: ConsulOperation, server: Node) -> bool:
 def _create_management_token(work: ConsulOperation, server: Node) -> None:
     """Restart the leader, because a new leader creates the token in its configuration."""
     view = work.view
-    if findings := consul.leader.settle(view, SETTLE):
+    if findings := consul.leader.settle(view, SETTLE_TIMEOUT):
         raise MachineError(
             "; ".join(map(str, findings)),
             hint="run `journalctl -u consul` on the servers to see why",
@@ -126,7 +127,7 @@ def _create_management_token(work: ConsulOperation, server: Node) -> None:
     for candidate in view.servers:
         if f"{candidate.address}:8300" == address:
             work.run(candidate, "systemctl restart consul")
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while not _knows_token(work, server):
         if time.monotonic() > deadline:
             raise MachineError(

@@ -10,12 +10,12 @@ from provision.cluster.operation import Operation, data_directory
 from provision.cluster.quorum import Quorum
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import REFUSED, ClusterView, NoAnswer, Node
+from provision.verify.checks.base import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 
-REMOVAL = 90.0
+REMOVAL_TIMEOUT = 90.0
 """Seconds until the other nodes have no entry of a node that has left."""
 
-STOP = 60.0
+STOP_TIMEOUT = 60.0
 """Seconds until an agent that leaves has stopped."""
 
 
@@ -30,7 +30,7 @@ def quorum(view: ClusterView) -> Quorum | None:
         try:
             servers = consul_api.server_health(view, server)["Servers"]
         except NoAnswer as error:
-            if error.finding.reason != REFUSED:
+            if error.finding.reason != CONNECTION_REFUSED:
                 reason = f"{server.name}: {error.finding.reason}"
             continue
         voters = {
@@ -39,7 +39,7 @@ def quorum(view: ClusterView) -> Quorum | None:
             if server_health.get("Voter")
         }
         return Quorum("Consul servers", voters)
-    if reason and any(_runs(view, server) for server in view.servers):
+    if reason and any(_is_agent_running(view, server) for server in view.servers):
         raise MachineError(
             f"no node can leave Consul, because it has no leader ({reason})",
             hint="run `provision status` to see why, or `provision recover consul` if servers are "
@@ -64,7 +64,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
     if is_reachable:
         _stop_agent(work, node)
         work.run(node, f"systemctl {'disable --now' if disable else 'stop'} --quiet consul")
-    deadline = time.monotonic() + REMOVAL
+    deadline = time.monotonic() + REMOVAL_TIMEOUT
     while entries := _remaining_entries(work.view, server, node):
         if time.monotonic() > deadline:
             raise MachineError(
@@ -130,12 +130,12 @@ def _stop_agent(work: Operation, node: Node) -> None:
     """Let a node's agent leave, and wait until it has stopped. It may not run at all."""
     view = work.view
     consul_api.request(view, node, "/v1/agent/leave", method="PUT")
-    deadline = time.monotonic() + STOP
-    while _runs(view, node) and time.monotonic() < deadline:
+    deadline = time.monotonic() + STOP_TIMEOUT
+    while _is_agent_running(view, node) and time.monotonic() < deadline:
         time.sleep(0.5)
 
 
-def _runs(view: ClusterView, node: Node) -> bool:
+def _is_agent_running(view: ClusterView, node: Node) -> bool:
     return view.run(node, "systemctl", "is-active", "--quiet", "consul").rc == 0
 
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from provision.cluster.operation import SETTLE, ConsulOperation, data_directory
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, data_directory
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import UNREACHABLE, Node
@@ -93,11 +93,11 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
         work.run(node, f"install -o consul -g consul -m 0600 /dev/stdin {path}", stdin=peers)
     for node, _ in loss.survivors:
         work.run(node, "systemctl start --no-block consul")
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while not all(_acknowledges(work, node) for node, _ in loss.survivors):
         if time.monotonic() > deadline:
             raise MachineError(
-                f"the servers have no leader after {SETTLE:g} s",
+                f"the servers have no leader after {SETTLE_TIMEOUT:g} s",
                 hint="run `journalctl -u consul` on the servers to see why",
             )
         time.sleep(0.5)

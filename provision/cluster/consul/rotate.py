@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from provision.cluster import certificates as x509
 from provision.cluster import consul_tls
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
-from provision.cluster.operation import SETTLE, ConsulOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.verify.checks.base import NoAnswer, Node
@@ -136,7 +136,7 @@ def every_secret(work: ConsulOperation) -> None:
 
 
 def _wait_for_key(work: ConsulOperation, server: Node, key: str) -> None:
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while key not in _keys(work, server, everywhere=True):
         if time.monotonic() > deadline:
             raise MachineError(
@@ -177,7 +177,7 @@ def _retry_keyring(request: Callable[[], Result]) -> Result:
     Raises:
         NoAnswer: not all nodes answered in time, or the request was refused.
     """
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while True:
         try:
             return request()

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 
 from provision.cluster.consul import backup
-from provision.cluster.operation import SETTLE, ConsulOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
@@ -80,7 +80,7 @@ def _wait_until_caught_up(view: ClusterView, node: Node) -> None:
     """
     source = next((server for server in view.servers if server != node), node)
     goal = max(_indexes(view, source).values(), default=0)
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while (
         (error := _version_error(view, node))
         or consul.autopilot.findings(view)
@@ -88,7 +88,8 @@ def _wait_until_caught_up(view: ClusterView, node: Node) -> None:
     ):
         if time.monotonic() > deadline:
             raise MachineError(
-                error or f"Consul has not caught up with the other servers after {SETTLE:g} s",
+                error
+                or f"Consul has not caught up with the other servers after {SETTLE_TIMEOUT:g} s",
                 host=node.name,
                 hint=f"run `provision ssh {node.name} journalctl -u consul` to see why; the "
                 "remaining nodes still run the old version",

@@ -11,14 +11,14 @@ from provision.cluster.drills.leaders import (
     require_majority,
     swarm_leader,
 )
-from provision.cluster.drills.load import RECOVERY, BackgroundLoad, require_healthy
+from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad, require_healthy
 from provision.cluster.drills.writers import Writers
 from provision.verify.checks import consul, swarm
 
-ELECTION = 120.0
+ELECTION_TIMEOUT = 120.0
 """Seconds to wait for a new leader. The swarm needs 10 to 21 s in practice."""
 
-RESCHEDULING = 180.0
+RESCHEDULING_TIMEOUT = 180.0
 """Seconds to wait until lost tasks run on other nodes. The swarm needs about 30 s in practice."""
 
 
@@ -37,21 +37,21 @@ def _kill_consul_leader(run: DrillRun) -> None:
     run.note(f"{leader.name}, the leader of Consul: agent killed")
     elected = run.wait(
         f"{' and '.join(server.name for server in others)} follow the same new leader",
-        ELECTION,
+        ELECTION_TIMEOUT,
         lambda: new_leader(consul_leader, view, others, leader) is not None,
     )
     successor = consul_leader(view, others[0])
     run.note(f"{successor.name if successor else 'another server'} is the new leader")
-    writers.wait_for_writes(others, ELECTION)
+    writers.wait_for_writes(others, ELECTION_TIMEOUT)
 
     started = run.note(f"{leader.name}: Consul started again")
     fault.repair()
-    run.wait_for([consul.autopilot], RECOVERY)
+    run.wait_for([consul.autopilot], RECOVERY_TIMEOUT)
     healthy = run.note("autopilot reports all servers as healthy voters")
 
     seconds, reason = minimum or (None, "")
     run.measure("new leader", elected - fault.began, minimum=seconds, reason=reason)
-    run.settle(consul.checks(view.consul), RECOVERY)
+    run.settle(consul.checks(view.consul), RECOVERY_TIMEOUT)
     pause = writers.check(unaffected=others)
     run.measure("longest pause between writes", pause, minimum=seconds, reason="the election")
     run.measure("redundant again after the start", healthy - started)
@@ -71,20 +71,20 @@ def _kill_swarm_leader(run: DrillRun) -> None:
     run.note(f"{leader.name}, the leader of the swarm: Docker Engine killed")
     elected = run.wait(
         f"{' and '.join(manager.name for manager in others.managers)} follow the same new leader",
-        ELECTION,
+        ELECTION_TIMEOUT,
         lambda: new_leader(swarm_leader, view, others.managers, leader) is not None,
     )
     successor = swarm_leader(view, others.managers[0])
     run.note(f"{successor.name if successor else 'another manager'} is the new leader")
     written = run.wait(
-        "the swarm accepts changes", ELECTION, lambda: not swarm.write.findings(others)
+        "the swarm accepts changes", ELECTION_TIMEOUT, lambda: not swarm.write.findings(others)
     )
     run.note("the swarm accepts changes")
-    moved = load.service.wait_until_moved(leader, others, RESCHEDULING)
+    moved = load.service.wait_until_moved(leader, others, RESCHEDULING_TIMEOUT)
 
     started = run.note(f"{leader.name}: Docker Engine started again")
     fault.repair()
-    run.wait_for([swarm.nodes], RECOVERY)
+    run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
     ready = run.note(f"all managers report {leader.name} as ready and reachable")
 
     run.measure(

@@ -18,14 +18,14 @@ from provision.verify.checks.workload import Workload, remove_labelled
 LABEL = "provision.drill"
 """Marks the services of drills."""
 
-START = 180.0
+START_TIMEOUT = 180.0
 """Seconds to wait until the service runs, on slow machines."""
 
-RECOVERY = 180.0
+RECOVERY_TIMEOUT = 180.0
 """Seconds to wait for each check after the repair. Consul's autopilot and the swarm report a server
 as healthy ten seconds after its return, and machines may be slow."""
 
-PATIENCE = 20.0
+PRECHECK_TIMEOUT = 20.0
 """Seconds that a check may take to pass before a drill, because an election may be in progress."""
 
 
@@ -55,7 +55,7 @@ class BackgroundLoad:
         Returns:
             The longest pause between acknowledged writes on an unaffected node, in seconds.
         """
-        self._run.settle([*self._checks, *self.service.checks], RECOVERY)
+        self._run.settle([*self._checks, *self.service.checks], RECOVERY_TIMEOUT)
         return self.writers.check(unaffected=unaffected)
 
 
@@ -65,11 +65,11 @@ def require_healthy(run: DrillRun, checks: Sequence[Check]) -> None:
     Raises:
         MachineError: a check failed.
     """
-    timeout = PATIENCE
+    timeout = PRECHECK_TIMEOUT
     if repaired := repair_leftovers(run.view):
         names = ", ".join(sorted(node.name for node in repaired))
         run.note(f"{names}: repaired the fault of a killed drill")
-        timeout = RECOVERY
+        timeout = RECOVERY_TIMEOUT
     run.require(checks, timeout)
 
 
@@ -93,7 +93,9 @@ class Service:
         self._workload = Workload.named("drill", replicas=self.replicas, label=LABEL)
         run.cleanup.callback(self._remove)
         self._workload.create(view, manager)
-        run.wait_for([Check("drill.replicas", "all replicas run", self._find_missing)], START)
+        run.wait_for(
+            [Check("drill.replicas", "all replicas run", self._find_missing)], START_TIMEOUT
+        )
         run.note(f"a service runs with {self.replicas} replicas")
 
     def wait_until_moved(self, lost: Node, view: ClusterView, timeout: float) -> float:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from provision.cluster.drills import minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
-from provision.cluster.drills.leader_failures import ELECTION, RESCHEDULING
+from provision.cluster.drills.leader_failures import ELECTION_TIMEOUT, RESCHEDULING_TIMEOUT
 from provision.cluster.drills.leaders import (
     choose_follower,
     consul_leader,
@@ -14,14 +14,14 @@ from provision.cluster.drills.leaders import (
     require_others,
     swarm_leader,
 )
-from provision.cluster.drills.load import RECOVERY, BackgroundLoad
+from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import ProvisionError, UsageError
 from provision.runner.actions.reboot import BOOT_ID
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import ClusterView, Node
 
-BOOT = 600.0
+REBOOT_TIMEOUT = 600.0
 """Seconds to wait for a reboot, as in Ansible's ``reboot`` module."""
 
 
@@ -42,12 +42,12 @@ def _cut_power(run: DrillRun) -> None:
     run.note(f"{node.name}: powered off")
     reported_down = run.wait(
         f"the swarm reports {node.name} as down",
-        ELECTION + RESCHEDULING,
+        ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT,
         lambda: node_state(others, manager, node) == "down",
     )
     run.note(f"the swarm reports {node.name} as down")
-    moved = load.service.wait_until_moved(node, others, RESCHEDULING)
-    load.writers.wait_for_writes(others.nodes, ELECTION)
+    moved = load.service.wait_until_moved(node, others, RESCHEDULING_TIMEOUT)
+    load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
 
     powered_on = run.note(f"{node.name}: powered on")
     outage.end()
@@ -116,9 +116,9 @@ def _wait_until_back(run: DrillRun, node: Node) -> tuple[float, float]:
     Returns:
         The seconds after which the swarm and Consul reported it as healthy, since the drill began.
     """
-    run.wait_for([swarm.nodes], RECOVERY)
+    run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
     ready = run.note(f"all managers report {node.name} as ready")
-    run.wait_for([consul.autopilot, consul.members], RECOVERY)
+    run.wait_for([consul.autopilot, consul.members], RECOVERY_TIMEOUT)
     return ready, run.note("Consul reports all members as alive")
 
 
@@ -135,18 +135,20 @@ def _reboot(run: DrillRun) -> None:
     began = run.note(f"{node.name}: reboot requested")
     run.disconnect(node)
     booted = run.wait(
-        f"{node.name} has rebooted", BOOT, lambda: _boot_id(run, node) not in ("", previous_boot)
+        f"{node.name} has rebooted",
+        REBOOT_TIMEOUT,
+        lambda: _boot_id(run, node) not in ("", previous_boot),
     )
     run.note(f"{node.name}: rebooted, SSH works")
-    run.wait_for([swarm.active], RECOVERY)
+    run.wait_for([swarm.active], RECOVERY_TIMEOUT)
     ready, alive = _wait_until_back(run, node)
     complete = run.wait(
         "all replicas run",
-        RECOVERY,
+        RECOVERY_TIMEOUT,
         lambda: load.service.runs_without(None, view, others.managers[0]),
     )
     run.note("all replicas run")
-    load.writers.wait_for_writes(others.nodes, RECOVERY)
+    load.writers.wait_for_writes(others.nodes, RECOVERY_TIMEOUT)
 
     run.measure("SSH works", booted - began)
     run.measure("ready in the swarm", ready - began)
@@ -205,13 +207,13 @@ def _partition(run: DrillRun) -> None:
     if led_consul:
         elected = run.wait(
             "the majority follows a new leader of Consul",
-            ELECTION,
+            ELECTION_TIMEOUT,
             lambda: new_leader(consul_leader, view, others.servers, isolated) is not None,
         )
         run.note("the majority follows a new leader of Consul")
         seconds, reason = election or (None, "")
         run.measure("new leader of Consul", elected - fault.began, minimum=seconds, reason=reason)
-    resumed = load.writers.wait_for_writes(others.nodes, ELECTION)
+    resumed = load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
     run.measure("the majority accepts writes", resumed - fault.began)
     moved = _check_isolated(run, load, isolated, fault.began)
     run.measure(
@@ -241,14 +243,14 @@ def _check_isolated(run: DrillRun, load: BackgroundLoad, isolated: Node, began: 
     view, others = run.view, run.view_without(isolated)
     noticed = run.wait(
         f"{isolated.name} notices the loss of the quorum",
-        ELECTION,
+        ELECTION_TIMEOUT,
         lambda: consul_leader(view, isolated) is None,
     )
     run.note(f"{isolated.name} has no leader of Consul")
     run.measure(f"{isolated.name} notices the loss of the quorum", noticed - began)
     writer = load.writers.by_node.get(isolated)
     previous = writer.acknowledged if writer else 0
-    moved = load.service.wait_until_moved(isolated, others, ELECTION + RESCHEDULING)
+    moved = load.service.wait_until_moved(isolated, others, ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT)
     accepted = writer.acknowledged - previous if writer else 0
     run.record_check(
         f"{isolated.name} accepts no write while it is isolated",
@@ -318,20 +320,20 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
     node_id = load.service.node_ids[node.name]
     update = f"docker node update --availability {{}} {node_id} >/dev/null"
     drained = Fault(run, manager, update.format("drain"), update.format(node.availability))
-    load.service.wait_until_moved(node, view, RECOVERY)
+    load.service.wait_until_moved(node, view, RECOVERY_TIMEOUT)
     run.execute(node, "systemctl", "restart", "consul")
-    run.wait_for([consul.autopilot], RECOVERY)
+    run.wait_for([consul.autopilot], RECOVERY_TIMEOUT)
     run.execute(node, "systemctl", "restart", "docker")
     run.wait(
         f"all managers have a leader and report {node.name} as ready",
-        RECOVERY,
+        RECOVERY_TIMEOUT,
         lambda: all(
             swarm_leader(view, manager) is not None and node_state(view, manager, node) == "ready"
             for manager in view.managers
         ),
     )
     drained.repair()
-    run.wait_for([swarm.active, swarm.nodes], RECOVERY)
+    run.wait_for([swarm.active, swarm.nodes], RECOVERY_TIMEOUT)
     run.note(f"{node.name}: Consul and Docker Engine restarted, {node.availability} again")
 
 

@@ -22,10 +22,10 @@ DRILLS: Mapping[str, Drill] = {
     drill.name: drill for drill in (*leader_failures.DRILLS, *node_failures.DRILLS)
 }
 
-ALLOWED = "allowed"
+OPT_IN_VALUE = "allowed"
 """The value that the variable ``drills`` must have on every node."""
 
-RETRY = 0.5
+RETRY_INTERVAL = 0.5
 """Seconds until the next request to a node that did not answer. Drills measure its return."""
 
 _TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
@@ -77,7 +77,7 @@ def _run(
     cluster: Cluster, drill: Drill, target: Node | None, on_moment: Callable[[Moment], None]
 ) -> Report:
     with SessionPool() as sessions:
-        view = cluster.view(sessions, unreachable=UnreachableNodes(retry=RETRY))
+        view = cluster.view(sessions, unreachable=UnreachableNodes(retry=RETRY_INTERVAL))
         run = DrillRun(cluster, view, sessions, on_moment, target)
         try:
             with run.cleanup:
@@ -124,9 +124,9 @@ def require_allowed(cluster: Cluster) -> None:
     """Raise UsageError if the cluster's variables do not allow drills."""
     inventory = cluster.inventory()
     values = {str(inventory.variables(host).get("drills")) for host in inventory.match("all")}
-    if values != {ALLOWED}:
+    if values != {OPT_IN_VALUE}:
         file = cluster.store.secrets.with_name("drills.yml")
         raise UsageError(
             f"cluster '{cluster.name}' does not allow drills, which interrupt its services",
-            hint=f"run `echo 'drills: {ALLOWED}' > {file}` to allow them",
+            hint=f"run `echo 'drills: {OPT_IN_VALUE}' > {file}` to allow them",
         )

@@ -23,10 +23,10 @@ from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
 PREFIX = "provision/drill/"
 """The prefix of the keys that drills write."""
 
-START = 60.0
+START_TIMEOUT = 60.0
 """Seconds to wait for the first acknowledged writes."""
 
-PAUSE = 0.1
+WRITE_INTERVAL = 0.1
 """Seconds between two writes."""
 
 # The program ends when nothing reads its output anymore.
@@ -64,7 +64,7 @@ class Writers:
             run.cleanup.callback(writer.stop)
         run.wait(
             "writes are acknowledged",
-            START,
+            START_TIMEOUT,
             lambda: all(writer.acknowledged > 5 for writer in self.by_node.values()),
         )
         run.note(f"writes are acknowledged on {_names(nodes)}")
@@ -132,7 +132,7 @@ class KvWriter:
     """
 
     def __init__(
-        self, cluster: Cluster, node: Node, *, prefix: str = PREFIX, pause: float = PAUSE
+        self, cluster: Cluster, node: Node, *, prefix: str = PREFIX, pause: float = WRITE_INTERVAL
     ) -> None:
         self.node = node
         self._prefix = f"{prefix}{time.time():.0f}-{secrets.token_hex(4)}/"

@@ -18,7 +18,7 @@ CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 _LIBRARY = re.compile(r"(?:=> )?(/\S+) \(0x[0-9a-f]+\)")
 _ELF = b"\x7fELF"
 # Containers do not need these folders.
-_OMITTED = ("usr/share/doc", "usr/share/man", "usr/share/lintian", "usr/share/locale")
+_OMITTED_FOLDERS = ("usr/share/doc", "usr/share/man", "usr/share/lintian", "usr/share/locale")
 
 
 def add_program(tree: Tree, program: Path, target: str) -> None:
@@ -57,7 +57,7 @@ def add_package(tree: Tree, package: str, folder: Path) -> None:
     (archive,) = folder.glob(f"{package.partition('=')[0].partition(':')[0]}_*.deb")
     root = folder / "root"
     _run(["dpkg-deb", "-x", str(archive), str(root)], folder, f"{archive.name} cannot be unpacked")
-    for name in _OMITTED:
+    for name in _OMITTED_FOLDERS:
         shutil.rmtree(root / name, ignore_errors=True)
     tree.add(root, "/")
     for program in _programs(root):

@@ -15,14 +15,14 @@ from provision.agent.docker.images import find_image, find_same, load
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_of, manager_of, refusals
+from provision.cluster.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 
 Say = Callable[[str, str], None]
 """Shows progress, given a node or "" and a line. Any thread may call it."""
 
-_PROGRESS = 3.0
+_PROGRESS_INTERVAL = 3.0
 """Seconds between lines of progress."""
 
 
@@ -62,7 +62,7 @@ def nodes_without(cluster: Cluster, image: str) -> list[str]:
     """Return the nodes whose Engines answer and do not have an image."""
 
     def lacks(node: str) -> bool:
-        with suppress(Unreachable, TaskFailed), refusals(node):
+        with suppress(Unreachable, TaskFailed), engine_errors(node):
             return find_image(engine_of(cluster, node), image) is None
         return False
 
@@ -115,7 +115,7 @@ def copy_to_new_nodes(cluster: Cluster, say: Say) -> list[str]:
         MachineError: no manager answers.
     """
     manager = manager_of(cluster)[1]
-    with refusals():
+    with engine_errors():
         services = manager.get("/services")
     copied = []
     for image in sorted(set(filter(None, map(_movable_image, services)))):
@@ -151,15 +151,15 @@ def _find_engine(
     """Return the Engine of a node that needs the images, or the result if it does not."""
     try:
         engine = engine_of(cluster, node)
-        with refusals(node):
-            if not force and has(engine, source):
+        with engine_errors(node):
+            if not force and has_images(engine, source):
                 return Pushed(node, "already present")
     except (Unreachable, TaskFailed) as error:
         return Pushed(node, "failed", error=error)
     return node, engine
 
 
-def has(engine: Engine, source: ImageSource) -> bool:
+def has_images(engine: Engine, source: ImageSource) -> bool:
     """Return whether an Engine has all images with the same names and contents."""
     images = source.images.items()
     return bool(images) and all(find_same(engine, name, content) for name, content in images)
@@ -195,10 +195,10 @@ def _send(source: ImageSource, lacking: Sequence[tuple[str, Engine]], say: Say) 
 def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, say: Say) -> Pushed:
     began = time.monotonic()
     try:
-        with refusals(node):
+        with engine_errors(node):
             # The Engine answers after it has unpacked the images, which may take long.
             names = load(engine.waiting(), cast(Any, pipe))
-            if source.images and not has(engine, source):
+            if source.images and not has_images(engine, source):
                 loaded = ", ".join(names) or "nothing"
                 raise ModuleFailed(f"the Engine loaded {loaded} instead of the image")
     except TaskFailed as error:
@@ -212,7 +212,7 @@ def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, say: Say) 
 
 def _show_progress(fanout: Fanout, size: int, finished: threading.Event, say: Say) -> None:
     reported = -1
-    while not finished.wait(_PROGRESS):
+    while not finished.wait(_PROGRESS_INTERVAL):
         if fanout.is_complete:
             say("", f"sent all {fanout.sent >> 20} MiB; the nodes are unpacking the image")
             return
@@ -221,9 +221,9 @@ def _show_progress(fanout: Fanout, size: int, finished: threading.Event, say: Sa
             say("", f"sent {reported >> 20} of about {size >> 20} MiB")
 
 
-_DEPTH = 16
+_MAX_BUFFERED_CHUNKS = 16
 """The number of chunks that a pipe can buffer."""
-_POLL = 0.2
+_POLL_INTERVAL = 0.2
 """Seconds after which a thread that waits checks whether the other end still works."""
 
 
@@ -234,7 +234,7 @@ class Pipe:
     """
 
     def __init__(self) -> None:
-        self._chunks: queue.Queue[bytes | None] = queue.Queue(_DEPTH)
+        self._chunks: queue.Queue[bytes | None] = queue.Queue(_MAX_BUFFERED_CHUNKS)
         self._buffer = b""
         self._ended = False
         self._reader_closed = threading.Event()
@@ -244,7 +244,7 @@ class Pipe:
         """Return up to ``size`` bytes, or b"" at the end. Raises OSError if the source failed."""
         while not self._buffer and not self._ended:
             try:
-                chunk = self._chunks.get(timeout=_POLL)
+                chunk = self._chunks.get(timeout=_POLL_INTERVAL)
             except queue.Empty:
                 if self._failed.is_set():
                     raise OSError("the stream ended too early") from None
@@ -267,7 +267,7 @@ class Pipe:
         """Write a chunk, or None for the end. Return whether the pipe still has a reader."""
         while not self._reader_closed.is_set():
             try:
-                self._chunks.put(chunk, timeout=_POLL)
+                self._chunks.put(chunk, timeout=_POLL_INTERVAL)
             except queue.Full:
                 continue
             return True

@@ -13,7 +13,7 @@ from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
 from provision.cluster import certificates
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_of, refusals
+from provision.cluster.engines import engine_errors, engine_of
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import Pushed, Say, push
@@ -157,7 +157,7 @@ def publish(cluster: Cluster, registry: Registry, source: ImageSource, say: Say)
     for name in source.images:
         target = registry.name(full_name(name))
         repository, tag = split_name(target)
-        with refusals(registry.node):
+        with engine_errors(registry.node):
             images.tag(engine, name, repository, tag)
             is_new = images.push(engine, target)
         say(registry.node, f"{target}: {'pushed' if is_new else 'already in the registry'}")
@@ -165,7 +165,7 @@ def publish(cluster: Cluster, registry: Registry, source: ImageSource, say: Say)
 
 
 def _load_default_image(cluster: Cluster, node: str, say: Say) -> None:
-    with refusals(node):
+    with engine_errors(node):
         if images.find_image(engine_of(cluster, node), DEFAULT_IMAGE) is not None:
             return
     with tempfile.TemporaryDirectory(prefix="provision-registry-") as scratch:

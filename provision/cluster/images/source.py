@@ -17,7 +17,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_of, refusals
+from provision.cluster.engines import engine_errors, engine_of
 from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.machines.docker.engine import EngineAddress
 
@@ -50,7 +50,7 @@ class ImageSource:
             return
         assert self.engine is not None
         names = urlencode([("names", name) for name in self.images])
-        with refusals():
+        with engine_errors():
             # The Engine may prepare a large archive for minutes before it sends anything.
             connection, response = self.engine.waiting().open("GET", f"/images/get?{names}")
         try:
@@ -119,7 +119,7 @@ def source_on_managers(cluster: Cluster, name: str) -> ImageSource | None:
     for node in cluster.nodes:
         if node.swarm != "manager":
             continue
-        with suppress(Unreachable, TaskFailed), refusals(node.name):
+        with suppress(Unreachable, TaskFailed), engine_errors(node.name):
             engine = engine_of(cluster, node.name)
             if image := find_image(engine, name):
                 return _engine_source(engine, {name: image}, node.name)
@@ -135,13 +135,13 @@ def local_engine() -> Engine:
         files = {"ca_path": "ca.pem", "client_cert": "cert.pem", "client_key": "key.pem"}
         settings |= {name: str(folder / file) for name, file in files.items()}
         settings["validate_certs"] = True
-    with refusals():
+    with engine_errors():
         return connect(ModuleTask(_CONNECTION.validate(settings)))
 
 
 def archive_source(path: Path) -> ImageSource:
     """Return the images in an archive. Raises TaskFailed if it is not an archive."""
-    with refusals():
+    with engine_errors():
         archived = images_in(str(path)) or []
     images = {name: image.content for image in archived for name in image.names}
     return ImageSource(images, path.stat().st_size, str(path), path=path)

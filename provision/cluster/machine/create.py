@@ -16,7 +16,7 @@ from provision.cluster.creation import create_missing, prepare
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.plays import run_playbooks
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import Progress
@@ -138,7 +138,7 @@ def _entry(
         driver, reason = choose_driver()
         say("", f"driver {driver}: {reason}")
     used = {entry.index for entry in named.values()}
-    free = next(index for index in itertools.count(FIRST_NAMED) if index not in used)
+    free = next(index for index in itertools.count(FIRST_NAMED_INDEX) if index not in used)
     return Named(
         name=machine.name,
         index=present.index if present else free,

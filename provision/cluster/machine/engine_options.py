@@ -23,7 +23,7 @@ _LISTS = {
     "node-generic-resource": "node-generic-resources",
 }
 _MAPS = {"log-opt": "log-opts"}
-_REFUSED = {
+_REFUSED_OPTIONS = {
     "host": "the socket unit configures the Engine's addresses",
     "hosts": "the socket unit configures the Engine's addresses",
     "tls": "TLS is always on",
@@ -94,8 +94,8 @@ def engine_variables(
 
 def _add(options: dict[str, Any], text: str) -> None:
     key, equals, value = text.lstrip("-").partition("=")
-    if key in _REFUSED:
-        raise UsageError(f"--engine-opt {key} is not possible: {_REFUSED[key]}")
+    if key in _REFUSED_OPTIONS:
+        raise UsageError(f"--engine-opt {key} is not possible: {_REFUSED_OPTIONS[key]}")
     if key in _MAPS:
         name, _, inner = value.partition("=")
         options.setdefault(_MAPS[key], {})[name] = inner

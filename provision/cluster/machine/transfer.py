@@ -20,7 +20,7 @@ Find = Callable[[str], ClusterMachine]
 
 
 @contextmanager
-def copying(
+def copy_command(
     find: Find, source: str, target: str, *, recursive: bool, quiet: bool, delta: bool
 ) -> Iterator[list[str]]:
     """Return the command that copies files. It can only run inside the block.
@@ -53,7 +53,7 @@ def copying(
         yield [*command, "--", *paths]
 
 
-def mounting(machine: ClusterMachine, path: str, folder: Path) -> list[str]:
+def mount_command(machine: ClusterMachine, path: str, folder: Path) -> list[str]:
     """Return the command that mounts a machine's folder.
 
     Raises:
@@ -66,7 +66,7 @@ def mounting(machine: ClusterMachine, path: str, folder: Path) -> list[str]:
     return [sshfs, "-F", config, f"{machine.name}:{path}", str(folder.absolute())]
 
 
-def unmounting(folder: Path) -> list[str]:
+def unmount_command(folder: Path) -> list[str]:
     """Return the command that unmounts a folder."""
     return [program("fusermount3", "fuse3", "fusermount"), "-u", str(folder.absolute())]
 

@@ -152,11 +152,11 @@ def filtered(
     return [
         machine
         for machine in machines
-        if all(_passes(machine, k, v) for k, v in values_by_key.items())
+        if all(_matches_filter(machine, k, v) for k, v in values_by_key.items())
     ]
 
 
-def _passes(machine: ClusterMachine, key: str, values: Sequence[str]) -> bool:
+def _matches_filter(machine: ClusterMachine, key: str, values: Sequence[str]) -> bool:
     if key == "name":
         return any(_expression(value).search(machine.name) for value in values)
     if key == "label":

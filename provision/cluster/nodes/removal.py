@@ -11,13 +11,13 @@ from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, i
 from provision.cluster.operation import Operation
 from provision.cluster.plan import Plan
 from provision.cluster.swarm import departure as swarm_departure
-from provision.cluster.swarm.placement import MOVE
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import UsageError
 from provision.machines.driver import MachineState
 from provision.verify.checks.base import Node
 
 
-def reduce(work: Operation, plan: Plan, *, wait: float = MOVE) -> None:
+def reduce(work: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
     """Promote, demote and remove nodes according to a plan, one at a time.
 
     The shape is saved after each node, so that the same command continues after an interruption.
@@ -39,7 +39,7 @@ def reduce(work: Operation, plan: Plan, *, wait: float = MOVE) -> None:
     for node in leaving:
         remove(work, node, force_cost=True, wait=wait)
     if leaving:
-        tidy(work)
+        update_consul(work)
 
 
 def remove(
@@ -48,7 +48,7 @@ def remove(
     *,
     force: bool = False,
     force_cost: bool = False,
-    wait: float = MOVE,
+    wait: float = DRAIN_TIMEOUT,
 ) -> None:
     """Drain a node, remove it from the swarm and Consul, and destroy its machine.
 
@@ -74,7 +74,7 @@ def remove(
 
 
 def remove_from_clusters(
-    work: Operation, node: Node, *, force: bool, force_cost: bool, wait: float = MOVE
+    work: Operation, node: Node, *, force: bool, force_cost: bool, wait: float = DRAIN_TIMEOUT
 ) -> ClusterState:
     """Remove a node from the swarm and Consul, and return their previous state.
 
@@ -101,7 +101,7 @@ def forget(cluster: Cluster, machine: str) -> None:
     host_vars(cluster.store, machine).unlink(missing_ok=True)
 
 
-def tidy(work: Operation) -> None:
+def update_consul(work: Operation) -> None:
     """Update Consul's configuration and tokens after a removal, if all nodes answer."""
     view = work.view
     if cluster_state(work).consul is None:

@@ -136,6 +136,6 @@ def cluster_state(work: Operation) -> ClusterState:
         MachineError: Consul runs, but has no leader.
     """
     view = work.view
-    swarm_exists = swarm_departure.formed(view)
+    swarm_exists = swarm_departure.swarm_exists(view)
     swarm_members = members(view, answering_manager(view)) if swarm_exists else None
     return ClusterState(swarm_members, consul_departure.quorum(view))

@@ -14,9 +14,9 @@ from contextlib import suppress
 
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.members import answering_manager, members
-from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED, KEY_FILE
+from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED_KEY_MARKER, KEY_FILE
 from provision.errors import MachineError, ProvisionError, UsageError
-from provision.verify.checks.base import LATE, Check, ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import TIMED_OUT, Check, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks.engine_api import engine
 from provision.verify.checks.swarm import swarm_of
 
@@ -27,7 +27,7 @@ PREVIOUS_KEYS = "swarm_unlock_key_before"
 """The name of earlier keys in the secrets. They are separated by spaces, the latest first. Managers
 that were off when the key changed still need them."""
 
-PROPAGATION = 90.0
+PROPAGATION_TIMEOUT = 90.0
 """Seconds until all managers have encrypted or decrypted their private keys."""
 
 
@@ -59,10 +59,10 @@ def wait_for_managers(work: Operation, enabled: bool) -> None:
     check = Check(
         "", "", lambda view: view.for_each(view.nodes, lambda node: _check_key(view, node, enabled))
     )
-    if findings := check.settle(work.view, PROPAGATION):
+    if findings := check.settle(work.view, PROPAGATION_TIMEOUT):
         raise MachineError(
             f"autolock is {'on' if enabled else 'off'}, but not for all managers after "
-            f"{PROPAGATION:g} s: {'; '.join(map(str, findings))}",
+            f"{PROPAGATION_TIMEOUT:g} s: {'; '.join(map(str, findings))}",
             hint="run `provision status` to see why, then run the same command again",
         )
     if not enabled:
@@ -173,7 +173,7 @@ def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Findi
     if not (info.get("Swarm") or {}).get("ControlAvailable"):
         return
     file = f"{info['DockerRootDir']}/{DIRECTORY}/{KEY_FILE}"
-    result = view.run(node, "grep", "-q", ENCRYPTED, file)
+    result = view.run(node, "grep", "-q", ENCRYPTED_KEY_MARKER, file)
     if result.rc not in (0, 1):
         reason = result.stderr.strip() or f"exit code {result.rc}"
         yield Finding(node.name, f"cannot read its private key {file}", reason)
@@ -182,10 +182,10 @@ def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Findi
         yield Finding(node.name, f"has a private key that is {state}: {file}")
 
 
-REJOIN = 90.0
+REJOIN_TIMEOUT = 90.0
 """Seconds until an unlocked manager works in the swarm again."""
 
-_QUORUM = "run `provision status` to see whether enough managers are up for a quorum"
+_QUORUM_HINT = "run `provision status` to see whether enough managers are up for a quorum"
 
 
 def unlock(work: Operation) -> Sequence[Node]:
@@ -212,11 +212,11 @@ def unlock(work: Operation) -> Sequence[Node]:
         active = [node for node in view.managers if state_of[node.name] == "active"]
         awaited = list({node.name: node for node in (*locked, *starting, *active)}.values())
         check = Check("", "", lambda view: _missing_nodes(view, awaited))
-        if missing := check.settle(view, REJOIN):
+        if missing := check.settle(view, REJOIN_TIMEOUT):
             raise MachineError(
-                f"some nodes do not work in the swarm again after {REJOIN:g} s: "
+                f"some nodes do not work in the swarm again after {REJOIN_TIMEOUT:g} s: "
                 f"{'; '.join(map(str, missing))}",
-                hint=_QUORUM,
+                hint=_QUORUM_HINT,
             )
     for node in locked:
         work.say(f"{node.name}: unlocked")
@@ -232,10 +232,10 @@ def _unlock(view: ClusterView, node: Node, saved_keys: Sequence[str]) -> list[Fi
         except NoAnswer as error:
             reason = error.finding.reason
             # A timeout means that the Engine has accepted the key and waits for a leader.
-            if reason == LATE or "not locked" in reason:
+            if reason == TIMED_OUT or "not locked" in reason:
                 return []
             if "invalid key" not in reason:
-                return [dataclasses.replace(error.finding, hint=_QUORUM)]
+                return [dataclasses.replace(error.finding, hint=_QUORUM_HINT)]
     hint = "run `docker swarm unlock` on it and enter the key, if somebody else has changed it"
     return [Finding(node.name, "does not accept the saved unlock keys", hint=hint)]
 

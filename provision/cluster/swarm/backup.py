@@ -24,15 +24,15 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.operation import SETTLE, SwarmOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
 from provision.cluster.swarm.autolock import unlock
 from provision.cluster.swarm.members import Member, members
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,
-    ENCRYPTED,
+    ENCRYPTED_KEY_MARKER,
     KEY_FILE,
-    MANAGER,
+    MANAGER_ROLE,
     copy_from,
     parse_identity,
     read_identity,
@@ -73,7 +73,7 @@ def save(
     manager = node or _choose_manager(work, swarm_members)
     if not running:
         _require_quorum_without(manager, swarm_members)
-    about = _about(work, manager, swarm_members, running)
+    about = _collect_metadata(work, manager, swarm_members, running)
     with replacing(file) as temporary:
         with temporary.open("w+b") as archive:
             with tempfile.TemporaryFile(dir=file.parent) as state:
@@ -99,7 +99,7 @@ def new_file(cluster: Cluster) -> Path:
 
 def _unlock_restarted(work: SwarmOperation, node: Node) -> None:
     """Wait until a restarted manager has started, and unlock it if it is locked."""
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while swarm_of(work.view, node).get("LocalNodeState") == "pending":
         if time.monotonic() > deadline:
             break  # The next step reports the problem.
@@ -144,12 +144,12 @@ def _require_quorum_without(node: Node, swarm_members: Sequence[Member]) -> None
         )
 
 
-def _about(
+def _collect_metadata(
     work: SwarmOperation, node: Node, swarm_members: Sequence[Member], running: bool
 ) -> About:
     info = engine(work.view, node, "/info", "ask its Docker Engine")
     identity = read_identity(work, node)
-    if identity is None or identity.role != MANAGER:
+    if identity is None or identity.role != MANAGER_ROLE:
         raise UsageError(
             f"{node.name} is not a manager of a swarm",
             hint="choose a manager, because only managers have the swarm's state",
@@ -167,10 +167,10 @@ def _about(
     )
 
 
-_ABOUT = "backup.json"
+_METADATA_FILE = "backup.json"
 _CERTIFICATE = f"{DIRECTORY}/{CERTIFICATE}"
 _KEY = f"{DIRECTORY}/{KEY_FILE}"
-_REQUIRED = (_CERTIFICATE, _KEY, "swarm/certificates/swarm-root-ca.crt")
+_REQUIRED_FILES = (_CERTIFICATE, _KEY, "swarm/certificates/swarm-root-ca.crt")
 _LOG = "swarm/raft/wal-v3-encrypted/"
 
 
@@ -230,7 +230,7 @@ def pack(state: IO[bytes], about: About, target: IO[bytes]) -> None:
             tarfile.open(fileobj=target, mode="w:gz", compresslevel=6) as archive,
         ):
             description = json.dumps(dataclasses.asdict(about), indent=2).encode()
-            entry = tarfile.TarInfo(_ABOUT)
+            entry = tarfile.TarInfo(_METADATA_FILE)
             entry.size, entry.mode = len(description), 0o600
             archive.addfile(entry, io.BytesIO(description))
             for member in source:
@@ -265,39 +265,41 @@ def describe(archive: bytes) -> About:
         MachineError: the backup is damaged or incomplete, or it is another kind of file.
     """
     names, contents = _read_archive(archive)
-    if _ABOUT not in contents:
+    if _METADATA_FILE not in contents:
         raise MachineError(
             "`provision swarm backup` did not create this file",
             hint="follow https://docs.docker.com/engine/swarm/admin_guide/#restore-from-a-backup "
             "to restore a backup that was created manually",
         )
-    missing = [name for name in _REQUIRED if name not in contents]
+    missing = [name for name in _REQUIRED_FILES if name not in contents]
     if not any(name.startswith(_LOG) and name.endswith(".wal") for name in names):
         missing.append(f"{_LOG}*.wal")
     if missing:
         raise MachineError(f"the backup is incomplete: it lacks {', '.join(missing)}")
-    about = _parse_about(contents[_ABOUT])
+    about = _parse_metadata(contents[_METADATA_FILE])
     identity = parse_identity(contents[_CERTIFICATE])
-    if (identity.swarm, identity.node, identity.role) != (about.swarm, about.node, MANAGER):
+    if (identity.swarm, identity.node, identity.role) != (about.swarm, about.node, MANAGER_ROLE):
         raise MachineError(
             f"the backup describes manager {about.node} of swarm {about.swarm}, but contains "
             f"the certificate of {identity.role} {identity.node} of {identity.swarm}"
         )
     return dataclasses.replace(
         about,
-        locked=ENCRYPTED.encode() in contents[_KEY],
+        locked=ENCRYPTED_KEY_MARKER.encode() in contents[_KEY],
         nodes=tuple(about.nodes),
         expires=identity.expires.isoformat(timespec="seconds"),
     )
 
 
-def _parse_about(text: bytes) -> About:
+def _parse_metadata(text: bytes) -> About:
     names = {field.name for field in dataclasses.fields(About)}
     try:
         fields: dict[str, Any] = json.loads(text)
         return About(**{key: value for key, value in fields.items() if key in names})
     except (ValueError, TypeError, AttributeError) as error:
-        raise MachineError(f"the file {_ABOUT} in the backup is not valid: {error}") from error
+        raise MachineError(
+            f"the file {_METADATA_FILE} in the backup is not valid: {error}"
+        ) from error
 
 
 @contextmanager
@@ -328,13 +330,13 @@ def _read_archive(archive: bytes) -> tuple[list[str], dict[str, bytes]]:
         with _open_verified(io.BytesIO(archive)) as tar:
             for member in tar:
                 names.append(member.name)
-                if member.name != _ABOUT:
+                if member.name != _METADATA_FILE:
                     _require_state(member)
                 if not member.isreg():
                     continue
                 file = tar.extractfile(member)
                 assert file is not None
-                is_required = member.name in (_ABOUT, *_REQUIRED)
+                is_required = member.name in (_METADATA_FILE, *_REQUIRED_FILES)
                 while chunk := file.read(1 << 20):
                     if is_required:
                         contents[member.name] = contents.get(member.name, b"") + chunk

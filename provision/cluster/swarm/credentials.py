@@ -56,7 +56,7 @@ def mask(token: str) -> str:
     return f"{token[:20]}…{token[-4:]}"
 
 
-WAIT = 300.0
+ROTATION_TIMEOUT = 300.0
 """Seconds until all nodes have a certificate of the new authority."""
 
 _ISSUER = ("CertIssuerPublicKey", "CertIssuerSubject")
@@ -88,7 +88,7 @@ def rotate_authority(work: SwarmOperation) -> None:
 
 
 def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
-    deadline, reported = time.monotonic() + WAIT, 0
+    deadline, reported = time.monotonic() + ROTATION_TIMEOUT, 0
     while True:
         try:
             settings = _swarm(work.view, manager)
@@ -107,7 +107,7 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
             return
         if time.monotonic() > deadline:
             raise MachineError(
-                f"after {WAIT:g} s these nodes have no certificate of the new CA: "
+                f"after {ROTATION_TIMEOUT:g} s these nodes have no certificate of the new CA: "
                 f"{', '.join(missing) or 'none, but the rotation is not complete'}",
                 hint="start these nodes or remove them with `provision node remove`, then run the "
                 "same command again; both CAs are valid until then",

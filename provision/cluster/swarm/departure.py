@@ -9,12 +9,12 @@ from typing import TypeVar
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm.members import Member, answering_manager, members
-from provision.cluster.swarm.placement import MOVE, drain
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
 from provision.verify.checks.swarm import swarm_of
 
-RETRY = 90.0
+RETRY_TIMEOUT = 90.0
 """Seconds to retry a step, because the previous step reaches other managers with a delay."""
 
 _TEMPORARY_ERRORS = ("leader", "not down", "demote it first", "deadline", "rpc error", "raft")
@@ -23,7 +23,7 @@ _TEMPORARY_ERRORS = ("leader", "not down", "demote it first", "deadline", "rpc e
 Result = TypeVar("Result")
 
 
-def formed(view: ClusterView) -> bool:
+def swarm_exists(view: ClusterView) -> bool:
     """Return whether any node that answers is in a swarm."""
     return any(_membership(view, node)[0] not in ("inactive", "") for node in view.nodes)
 
@@ -36,7 +36,7 @@ def quorum(swarm_members: Sequence[Member]) -> Quorum:
     )
 
 
-def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = MOVE) -> None:
+def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAIN_TIMEOUT) -> None:
     """Remove a node from the swarm. This does nothing if the node is not a member.
 
     Parameters:
@@ -96,8 +96,8 @@ def _membership(view: ClusterView, node: Node) -> tuple[str, str]:
 
 
 def _retry(step: Callable[[], Result]) -> Result:
-    """Run a step, and repeat it after temporary errors for up to RETRY seconds."""
-    deadline = time.monotonic() + RETRY
+    """Run a step, and repeat it after temporary errors for up to RETRY_TIMEOUT seconds."""
+    deadline = time.monotonic() + RETRY_TIMEOUT
     while True:
         try:
             return step()

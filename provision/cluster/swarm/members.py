@@ -13,11 +13,11 @@ from provision.verify.checks.base import CLUSTER, ClusterView, Finding, NoAnswer
 from provision.verify.checks.engine_api import engine
 from provision.verify.checks.swarm import swarm_of
 
-ENDED = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
+ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
 """States of tasks that do not run anymore:
 https://docs.docker.com/engine/swarm/how-swarm-mode-works/swarm-task-states/"""
 
-_UNAVAILABLE = {
+_UNAVAILABLE_REASONS = {
     "inactive": "is in no swarm (`provision bootstrap swarm`)",
     "locked": "is locked (`provision swarm unlock`)",
 }
@@ -71,7 +71,9 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
             swarm = swarm_of(view, node)
             if swarm.get("ControlAvailable"):
                 return node
-            reason = _UNAVAILABLE.get(str(swarm.get("LocalNodeState")), "is not a manager now")
+            reason = _UNAVAILABLE_REASONS.get(
+                str(swarm.get("LocalNodeState")), "is not a manager now"
+            )
             failures.append(f"{node.name} {reason}")
         except NoAnswer as error:
             failures.append(f"{node.name}: {error.finding.reason}")
@@ -119,7 +121,7 @@ def tasks(view: ClusterView, manager: Node, **filters: str) -> list[dict[str, An
 
 def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     """Return the tasks that run or are about to run."""
-    return [task for task in all_tasks if task["Status"]["State"] not in ENDED]
+    return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
 
 
 def _member(row: Mapping[str, Any]) -> Member:

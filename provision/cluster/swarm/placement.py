@@ -13,15 +13,15 @@ from provision.terminal import quantity
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
 from provision.verify.checks.engine_api import engine
 
-MOVE = 180.0
+DRAIN_TIMEOUT = 180.0
 """Seconds to wait until the tasks of a drained node run on other nodes."""
 
-POLL = 0.5
+POLL_INTERVAL = 0.5
 """Seconds between two requests for the state of tasks."""
 
 
 def set_availability(
-    work: Operation, node: Node, availability: str, *, wait: float | None = MOVE
+    work: Operation, node: Node, availability: str, *, wait: float | None = DRAIN_TIMEOUT
 ) -> None:
     """Set a node's availability and save it in the cluster's shape.
 
@@ -42,7 +42,9 @@ def set_availability(
         _wait(work, manager, node, identity, moving, wait)
 
 
-def drain(work: Operation, node: Node, manager: Node, identity: str, wait: float = MOVE) -> None:
+def drain(
+    work: Operation, node: Node, manager: Node, identity: str, wait: float = DRAIN_TIMEOUT
+) -> None:
     """Drain a node, and wait until its tasks run on other nodes.
 
     Parameters:
@@ -103,7 +105,7 @@ def _wait(
                 f"{seconds:g} s:{lines}",
                 hint=f"run `provision node activate {node.name}` to let tasks run there again",
             )
-        time.sleep(POLL)
+        time.sleep(POLL_INTERVAL)
     if moving:
         work.say(f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere")
 

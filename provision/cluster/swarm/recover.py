@@ -17,19 +17,19 @@ from provision.cluster.swarm import backup
 from provision.cluster.swarm.members import Member, members
 from provision.cluster.swarm.state import (
     DIRECTORY,
-    ENCRYPTED,
+    ENCRYPTED_KEY_MARKER,
     KEY_FILE,
-    MANAGER,
+    MANAGER_ROLE,
     Identity,
     data_root,
     read_identity,
 )
 from provision.errors import MachineError, UsageError
-from provision.verify.checks.base import LATE, NoAnswer, Node
+from provision.verify.checks.base import TIMED_OUT, NoAnswer, Node
 from provision.verify.checks.engine_api import engine
 from provision.verify.checks.swarm import swarm_of
 
-STEP_DOWN = 30.0
+STEP_DOWN_TIMEOUT = 30.0
 """Seconds until a leader without a majority steps down. Raft checks this every 10 s."""
 
 
@@ -177,7 +177,7 @@ def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
     work.say(f"{node.name}: left the swarm")
 
 
-def bring_back(work: SwarmOperation, node: Node) -> None:
+def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
     """Let a manager that a recovery has discarded leave the old swarm.
 
     Raises:
@@ -211,7 +211,7 @@ def _manager_with_leader(work: SwarmOperation) -> Node | None:
     A leader that has just lost its majority is still in office for some seconds, so this waits for
     it to step down.
     """
-    deadline = time.monotonic() + STEP_DOWN
+    deadline = time.monotonic() + STEP_DOWN_TIMEOUT
     managers = work.view.managers
     while manager := next((node for node in managers if has_leader(work, node)), None):
         working = sum(is_manager(work, node) for node in managers)
@@ -232,7 +232,7 @@ def _copy(work: SwarmOperation, manager: Node) -> Copy | str:
     except NoAnswer:
         return "its Docker does not answer"
     key = f"{root}/{DIRECTORY}/{KEY_FILE}"
-    if work.view.run(manager, "sh", "-c", f"grep -q '{ENCRYPTED}' {key}").rc == 0:
+    if work.view.run(manager, "sh", "-c", f"grep -q '{ENCRYPTED_KEY_MARKER}' {key}").rc == 0:
         # After force-new-cluster, this manager would not be in any swarm.
         raise UsageError(
             f"{manager.name} uses autolock, and Docker cannot recover a swarm from a locked state "
@@ -241,7 +241,7 @@ def _copy(work: SwarmOperation, manager: Node) -> Copy | str:
         )
     log = f"{root}/{DIRECTORY}/raft/wal-v3-encrypted"
     times = work.view.run(manager, "sh", "-c", f"stat -c %Y {log}/*.wal | sort -n | tail -1")
-    if identity is None or identity.role != MANAGER or not times.stdout.strip():
+    if identity is None or identity.role != MANAGER_ROLE or not times.stdout.strip():
         return "has no state" if state == "inactive" else "is not a manager"
     return Copy(manager, identity, float(times.stdout))
 
@@ -250,7 +250,7 @@ def _format_time(seconds: float) -> str:
     return datetime.fromtimestamp(seconds, UTC).isoformat(sep=" ", timespec="seconds")[:19] + " UTC"
 
 
-ELECTION = 180.0
+ELECTION_TIMEOUT = 180.0
 """Seconds until a swarm with a single manager has a leader."""
 
 
@@ -267,17 +267,17 @@ def force_new_cluster(work: SwarmOperation, node: Node) -> None:
     try:
         engine(work.view, node, "/swarm/init", "create a swarm", method="POST", body=body)
     except NoAnswer as error:
-        if error.finding.reason != LATE:
+        if error.finding.reason != TIMED_OUT:
             raise MachineError(
                 f"Docker cannot make it the only manager: {error.finding.reason}",
                 host=node.name,
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             ) from error
-    deadline = time.monotonic() + ELECTION
+    deadline = time.monotonic() + ELECTION_TIMEOUT
     while not _leads(work, node):
         if time.monotonic() > deadline:
             raise MachineError(
-                f"the manager is not the leader after {ELECTION:g} s",
+                f"the manager is not the leader after {ELECTION_TIMEOUT:g} s",
                 host=node.name,
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             )

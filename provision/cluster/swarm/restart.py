@@ -6,23 +6,25 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from provision.cluster.operation import SETTLE, SwarmOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
 from provision.cluster.swarm.autolock import unlock
-from provision.cluster.swarm.departure import formed
+from provision.cluster.swarm.departure import swarm_exists
 from provision.cluster.swarm.members import Member, answering_manager, members
-from provision.cluster.swarm.placement import MOVE, drain
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
 
-OUTDATED = "docker : Compare the running Docker with its configuration"
+CONFIG_CHECK_TASK = "docker : Compare the running Docker with its configuration"
 """The task that reports a change on nodes whose Engine runs with an old configuration."""
 
-RESTART = "docker : Restart Docker"
+RESTART_HANDLER = "docker : Restart Docker"
 """The handler that the task notifies."""
 
 
-def restart_outdated(work: SwarmOperation, names: Sequence[str], *, wait: float = MOVE) -> None:
+def restart_outdated(
+    work: SwarmOperation, names: Sequence[str], *, wait: float = DRAIN_TIMEOUT
+) -> None:
     """Restart Engines that run with an old configuration, one after another.
 
     Each node is drained first, and has to be ready in the swarm again before the next one. Without
@@ -52,7 +54,7 @@ def restart_outdated(work: SwarmOperation, names: Sequence[str], *, wait: float 
 def _healthy_members(work: SwarmOperation) -> dict[str, Member]:
     """Return the swarm's nodes by name, or nothing if a node is not ready or no swarm exists."""
     try:
-        if not formed(work.view):
+        if not swarm_exists(work.view):
             return {}
         swarm_members = members(work.view, answering_manager(work.view))
     except NoAnswer:
@@ -68,7 +70,7 @@ def out_of_service(
     node: Node,
     *,
     label: str = "",
-    wait: float = MOVE,
+    wait: float = DRAIN_TIMEOUT,
     force: bool = False,
 ) -> Iterator[Member]:
     """Drain a node while the block restarts its Engine, and activate it afterwards.
@@ -136,17 +138,17 @@ def _can_tasks_move(work: SwarmOperation, manager: Node, member: Member) -> bool
 
 def _wait_until_ready(work: SwarmOperation, node: Node, entry: Member) -> None:
     """Wait until a node works in the swarm again, and the swarm accepts changes."""
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while problem := _problem(work, node, entry):
         unlock(work)
         if time.monotonic() > deadline:
             raise MachineError(
-                f"the Docker Engine has restarted, but after {SETTLE:g} s {problem}",
+                f"the Docker Engine has restarted, but after {SETTLE_TIMEOUT:g} s {problem}",
                 host=node.name,
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             )
         time.sleep(0.5)
-    if findings := swarm.write.settle(work.view, SETTLE):
+    if findings := swarm.write.settle(work.view, SETTLE_TIMEOUT):
         raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 

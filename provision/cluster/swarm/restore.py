@@ -182,11 +182,11 @@ PORT = 2377
 _SNAPSHOTS = 10_000
 """Docker's default number of raft log entries between two snapshots."""
 
-_RETAINED = 500
+_DEFAULT_RETAINED_ENTRIES = 500
 """Docker's default number of entries before a snapshot that are kept for slow followers."""
 
 # swarmkit adds headers to the PEM of the key. TLS libraries cannot read them, so sed removes them.
-_JOIN = """
+_JOIN_SCRIPT = """
 d=$(mktemp -d -p /run); trap 'rm -rf $d' EXIT; umask 077
 sed '/^[A-Za-z-]*: /d; /^$/d' "$1/swarm-node.key" > $d/key
 printf '%b' "$3" > $d/body
@@ -223,7 +223,7 @@ def change_address(work: SwarmOperation, node: Node) -> None:
     old_host = old.rpartition(":")[0]
     certificates = f"{data_root(work, node)}/{DIRECTORY}/certificates"
     arguments = [certificates, node.address, octal(join_request(new))]
-    output = work.run(node, f"set -- {shlex.join(arguments)}; {_JOIN}")
+    output = work.run(node, f"set -- {shlex.join(arguments)}; {_JOIN_SCRIPT}")
     if saved_address(work, node) != new:
         raise MachineError(
             f"the swarm still uses the old address {old}: {' '.join(output.split())}",
@@ -267,7 +267,9 @@ def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
     raft = engine(work.view, node, "/swarm", "read the swarm's settings")["Spec"].get("Raft") or {}
     return {
         "snapshot_interval": int(raft.get("SnapshotInterval") or _SNAPSHOTS),
-        "log_entries_for_slow_followers": int(raft.get("LogEntriesForSlowFollowers") or _RETAINED),
+        "log_entries_for_slow_followers": int(
+            raft.get("LogEntriesForSlowFollowers") or _DEFAULT_RETAINED_ENTRIES
+        ),
     }
 
 

@@ -30,10 +30,10 @@ CERTIFICATE = "certificates/swarm-node.crt"
 KEY_FILE = "certificates/swarm-node.key"
 """The node's private key, in the swarm's directory."""
 
-ENCRYPTED = "ENCRYPTED PRIVATE KEY"
+ENCRYPTED_KEY_MARKER = "ENCRYPTED PRIVATE KEY"
 """Text in the key file if autolock is on."""
 
-MANAGER = "swarm-manager"
+MANAGER_ROLE = "swarm-manager"
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,11 +80,11 @@ _COPY_FOLDER = "/var/lib/provision-swarm-state"
 _UNIT = "provision-swarm-state"
 
 # Also stop the socket, because a request to it would start the Engine again.
-_STOP = "systemctl stop docker.socket docker.service"
-_START = "systemctl start docker.socket docker.service"
+_STOP_DOCKER = "systemctl stop docker.socket docker.service"
+_START_DOCKER = "systemctl start docker.socket docker.service"
 
-_SAVE = f'cp -a "$1/{DIRECTORY}" {_COPY_FOLDER}/'
-_RESTORE = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"'
+_SAVE_SCRIPT = f'cp -a "$1/{DIRECTORY}" {_COPY_FOLDER}/'
+_RESTORE_SCRIPT = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"'
 
 
 def data_root(work: Operation, node: Node) -> str:
@@ -121,9 +121,9 @@ def copy_from(work: Operation, node: Node, target: IO[bytes], *, running: bool =
     work.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
         if running:
-            work.run(node, f"set -- {shlex.quote(root)}; {_SAVE}")
+            work.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
         else:
-            _run_with_stopped_engine(work, node, _SAVE, root)
+            _run_with_stopped_engine(work, node, _SAVE_SCRIPT, root)
         _ssh(work, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
     finally:
         work.view.run(node, "rm", "-rf", _COPY_FOLDER)
@@ -144,7 +144,7 @@ def copy_to(work: Operation, node: Node, archive: bytes) -> None:
         _ssh(work, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
         address_files = " ".join(f"{_COPY_FOLDER}/{DIRECTORY}/{name}" for name in ADDRESSES)
         work.run(node, f"rm -f {address_files}; chown -R root:root {_COPY_FOLDER}")
-        _run_with_stopped_engine(work, node, _RESTORE, root)
+        _run_with_stopped_engine(work, node, _RESTORE_SCRIPT, root)
     finally:
         work.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
@@ -152,7 +152,7 @@ def copy_to(work: Operation, node: Node, archive: bytes) -> None:
 def _run_with_stopped_engine(work: Operation, node: Node, script: str, root: str) -> None:
     """Run a script on a node while its Engine is stopped."""
     command = ["systemd-run", "--quiet", "--wait", "--collect", "--pipe", f"--unit={_UNIT}"]
-    command += ["sh", "-ec", f"trap '{_START}' EXIT; {_STOP}; {script}", "sh", root]
+    command += ["sh", "-ec", f"trap '{_START_DOCKER}' EXIT; {_STOP_DOCKER}; {script}", "sh", root]
     try:
         work.module(node, "command", {"argv": command})
     except MachineError as error:

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from provision.cluster.operation import SETTLE, Operation, SwarmOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
 from provision.cluster.swarm import backup
 from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.restart import member_of_node, out_of_service
@@ -23,7 +23,7 @@ from provision.errors import MachineError, ProvisionError, UsageError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
 
-IN_PROGRESS = "provision.upgrade"
+UPGRADE_LABEL = "provision.upgrade"
 """The label of a node during its upgrade."""
 
 
@@ -68,7 +68,7 @@ def plan(work: SwarmOperation) -> list[Step]:
         entry = entries[node.name]
         role = "leader" if entry.leader else "manager" if entry.manager else "worker"
         changes = package_changes(work, node)
-        return Step(node, role, entry.engine, changes, IN_PROGRESS in entry.labels)
+        return Step(node, role, entry.engine, changes, UPGRADE_LABEL in entry.labels)
 
     with ThreadPoolExecutor(min(len(entries), 16)) as pool:
         steps = list(pool.map(step, work.view.nodes))
@@ -111,7 +111,7 @@ def _upgrade_node(work: SwarmOperation, step: Step, *, keep_backup: bool, force:
     node = step.node
     _require_quorum_without(work, node)
     work.say(f"{node.name}: {format_changes(step.changes)}")
-    with out_of_service(work, node, label=IN_PROGRESS, force=force) as previous:
+    with out_of_service(work, node, label=UPGRADE_LABEL, force=force) as previous:
         if keep_backup:
             _save_backup(work, node)
         work.play("docker_upgrade", limit=[node.name])
@@ -140,7 +140,7 @@ def _save_backup(work: SwarmOperation, node: Node) -> None:
     backup.save(work, file, node=node)
     work.say(f"{node.name}: saved the swarm's state in {file}")
     for check in (swarm.identity, swarm.write):
-        if findings := check.settle(work.view, SETTLE):
+        if findings := check.settle(work.view, SETTLE_TIMEOUT):
             raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 
@@ -163,12 +163,12 @@ def _explain_errors(step: Step, next_steps: Sequence[Step]) -> Iterator[None]:
         raise MachineError(message, hint=retry) from error
 
 
-ENGINES = ("docker.io", "docker-ce")
+ENGINE_PACKAGES = ("docker.io", "docker-ce")
 """The names of the Engine's package from Debian and from Docker."""
 
-_PACKAGES = (*ENGINES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
+_PACKAGES = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
 
-_SIMULATE = (
+_SIMULATE_SCRIPT = (
     "apt-get -qq update >&2; "
     f"installed=$(dpkg-query -W -f '${{Package}} ${{db:Status-Status}}\\n' {' '.join(_PACKAGES)} "
     "2>/dev/null | sed -n 's/ installed$//p'); "
@@ -177,7 +177,7 @@ _SIMULATE = (
 )
 
 # "Inst docker.io [20.10.5+dfsg1-1+deb11u4] (20.10.24+dfsg1-1+deb12u1 Debian:12/stable [amd64])"
-_CHANGE = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+)", re.MULTILINE)
+_INSTALL_LINE = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,10 +200,10 @@ def package_changes(work: Operation, node: Node) -> list[PackageChange]:
     Raises:
         MachineError: apt fails, or the Engine was not installed from a package.
     """
-    output = work.module(node, "shell", {"cmd": f"set -e; {_SIMULATE}"})["stdout"]
+    output = work.module(node, "shell", {"cmd": f"set -e; {_SIMULATE_SCRIPT}"})["stdout"]
     match = re.search(r"^installed: (.*)$", output, re.MULTILINE)
     installed = match[1].split() if match else []
-    if not set(installed) & set(ENGINES):
+    if not set(installed) & set(ENGINE_PACKAGES):
         raise MachineError(
             "the Docker Engine was not installed from a package of Debian or Docker",
             host=node.name,
@@ -214,7 +214,7 @@ def package_changes(work: Operation, node: Node) -> list[PackageChange]:
 
 def parse_changes(output: str) -> list[PackageChange]:
     """Parse the output of ``apt-get --simulate``."""
-    return [PackageChange(name, old or "", new) for name, old, new in _CHANGE.findall(output)]
+    return [PackageChange(name, old or "", new) for name, old, new in _INSTALL_LINE.findall(output)]
 
 
 def format_changes(changes: Sequence[PackageChange]) -> str:

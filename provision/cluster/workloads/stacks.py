@@ -15,7 +15,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import manager_of, refusals
+from provision.cluster.engines import engine_errors, manager_of
 from provision.compose import Source, load_stack
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
@@ -31,7 +31,7 @@ PORT_TIMEOUT = 15.0
 """Seconds for a program to listen on its port after its container has started."""
 
 # Prints the ports of the node's own address that accept connections.
-_CONNECT = """for port in "$@"; do
+_PORT_CHECK_SCRIPT = """for port in "$@"; do
   timeout 2 bash -c "</dev/tcp/$0/$port" 2>/dev/null && echo "$port"
 done; true"""
 
@@ -109,7 +109,7 @@ def remove(engine: Engine, name: str, *, check: bool = False) -> list[str]:
         TaskFailed: Docker refused a change, or something is in use.
     """
     args = {"name": name, "state": "absent", "absent_retries": REMOVAL_TIMEOUT}
-    with refusals():
+    with engine_errors():
         result = StackChange(ModuleTask(SPEC.validate(args), check), engine).absent()
     return list(result["actions"])
 
@@ -162,7 +162,7 @@ def _open_ports(view: ClusterView, ports: Sequence[str]) -> dict[str, list[str]]
     accepting: dict[str, list[str]] = {}
 
     def connect(node: Node) -> Iterator[Finding]:
-        result = view.run(node, "sh", "-c", _CONNECT, node.address, *ports)
+        result = view.run(node, "sh", "-c", _PORT_CHECK_SCRIPT, node.address, *ports)
         if result.rc == 0:
             accepting[node.name] = result.stdout.split()
         return iter(())

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from provision.errors import MachineError
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.driver import Endpoint
-from provision.machines.ssh_greeting import NEW_MACHINE, ssh_problem
+from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
@@ -103,7 +103,9 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
             hint=_retry_hint(engine, name),
         )
     address, port = endpoint.address, endpoint.port
-    problem = ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE)
+    problem = ssh_problem(
+        address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT
+    )
     if problem is not None:
         failed = f"; failed units: {', '.join(boot.failed)}" if boot.failed else ""
         raise MachineError(

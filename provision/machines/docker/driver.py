@@ -14,7 +14,7 @@ from provision.machines import host_limits, subnets
 from provision.machines.docker import boot as docker_boot
 from provision.machines.docker import network as docker_network
 from provision.machines.docker import volumes
-from provision.machines.docker.engine import Engine, docker_errors, unusable
+from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
 from provision.machines.docker.engine_host import EngineHost
 from provision.machines.docker.labels import CLUSTER, INDEX, MACHINE, require_owner
 from provision.machines.docker.node import MIB, NodePlan, is_in_progress, start_new
@@ -99,7 +99,7 @@ class DockerDriver:
 
     def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
         if problems := self.check():
-            raise unusable(problems[0])
+            raise unusable_engine_error(problems[0])
         check_shape(self._engine.info, specs)
         existing = {machine.name for machine in self.machines(cluster)}
         docker_network.check(self._engine, cluster, max((spec.index for spec in specs), default=1))

@@ -146,7 +146,7 @@ class Engine:
         if existing is None:
             problem, existing = self._connect()
             if existing is None:
-                raise unusable(str(problem))
+                raise unusable_engine_error(str(problem))
             self._local.client = existing
         return existing
 
@@ -156,7 +156,7 @@ class Engine:
         if client is None:
             return problem
         self._local.client = client
-        return unfit(self.info)
+        return unsupported_reason(self.info)
 
     @cached_property
     def info(self) -> dict[str, Any]:
@@ -227,7 +227,7 @@ class Engine:
         return f"{self.url} does not answer ({reason[1] if reason else text}); {fix}"
 
 
-def unfit(info: Mapping[str, Any]) -> str | None:
+def unsupported_reason(info: Mapping[str, Any]) -> str | None:
     """Return why an Engine cannot run nodes and how to fix it, or None if it can.
 
     Parameters:
@@ -253,7 +253,7 @@ def start_hint(socket: str) -> str:
     return "run `sudo dockerd`"
 
 
-def unusable(problem: str) -> MachineError:
+def unusable_engine_error(problem: str) -> MachineError:
     """Return the error for a result of ``Engine.problem``."""
     reason, _, fix = problem.partition("; ")
     return MachineError(f"the Docker Engine cannot be used: {reason}", hint=fix)

@@ -29,7 +29,7 @@ PORTS = (22, ENGINE_PORT, CONSUL_PORT)
 _RANGE = range(20_000, 30_000, len(PORTS))
 _ATTEMPTS = 50
 
-_UNUSABLE = re.compile(
+_UNUSABLE_PORT_ERROR = re.compile(
     r"port is already allocated|address already in use|ports are not available"
     r"|cannot assign requested address",
     re.IGNORECASE,
@@ -81,7 +81,7 @@ def publishing_note(host: str) -> str:
 
 def is_unusable(error: MachineError) -> bool:
     """Return whether the Engine could not publish an address or port."""
-    return bool(_UNUSABLE.search(error.message))
+    return bool(_UNUSABLE_PORT_ERROR.search(error.message))
 
 
 def published_ports(container: Container) -> dict[int, int]:

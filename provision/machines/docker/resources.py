@@ -14,7 +14,7 @@ MINIMUM_MEMORY = 256
 _MIB = 1 << 20
 
 # Storage drivers that can limit the size of a container's file system.
-_BOUNDED = ("btrfs", "zfs", "devicemapper")
+_DRIVERS_WITH_QUOTA = ("btrfs", "zfs", "devicemapper")
 
 
 def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
@@ -59,20 +59,21 @@ def disk_note(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> str | No
     if not any(spec.disk for spec in specs) or enforces_disk(info):
         return None
     return (
-        f"--disk has no effect: the storage driver {info.get('Driver')} on {_backing(info)} "
+        f"--disk has no effect: the storage driver {info.get('Driver')} "
+        f"on {_backing_file_system(info)} "
         "cannot limit a container's size (overlay2 on XFS with pquota can)"
     )
 
 
 def enforces_disk(info: Mapping[str, Any]) -> bool:
     """Return whether the Engine can limit the size of a container's file system."""
-    if info.get("Driver") in _BOUNDED:
+    if info.get("Driver") in _DRIVERS_WITH_QUOTA:
         return True
     # On XFS this depends on a mount option, which shows only when a container is created.
-    return info.get("Driver") == "overlay2" and _backing(info) == "xfs"
+    return info.get("Driver") == "overlay2" and _backing_file_system(info) == "xfs"
 
 
-def _backing(info: Mapping[str, Any]) -> str:
+def _backing_file_system(info: Mapping[str, Any]) -> str:
     for key, value in info.get("DriverStatus") or ():
         if key == "Backing Filesystem":
             return str(value)

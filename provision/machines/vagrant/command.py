@@ -22,7 +22,7 @@ QUERY_TIMEOUT = 120
 """Timeout in seconds for commands that change nothing. Ruby starts slowly on a busy machine."""
 
 # Seconds that Vagrant has to stop and release its locks before it is killed.
-_GRACE = 20
+_GRACE_PERIOD = 20
 
 # Seconds between two reads of Vagrant's output.
 _POLL_INTERVAL = 0.2
@@ -211,6 +211,6 @@ def _stop(process: subprocess.Popen[bytes], timed_out: threading.Event) -> None:
     with contextlib.suppress(ProcessLookupError):
         process.send_signal(signal.SIGINT)
         try:
-            process.wait(_GRACE)
+            process.wait(_GRACE_PERIOD)
         except subprocess.TimeoutExpired:
             process.kill()

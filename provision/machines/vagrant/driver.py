@@ -17,7 +17,7 @@ from provision.machines.driver import (
     MachineState,
     Progress,
 )
-from provision.machines.ssh_greeting import NEW_MACHINE, ssh_problem
+from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.options import Options
 from provision.machines.vagrant.plan import docker_part, first_shape
@@ -248,12 +248,14 @@ class VagrantDriver:
         """
         fixed = next(entry["address"] for entry in shape["machines"] if entry["name"] == name)
         address, port = str(fixed), 22
-        if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE):
+        if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT):
             from provision.machines.vagrant.command import ssh_config
 
             options = ssh_config(self._vagrant(cluster), name)
             address, port = options["hostname"], int(options["port"])
-            if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE):
+            if ssh_problem(
+                address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT
+            ):
                 raise MachineError(
                     f"{name} answers SSH neither at {fixed}:22 nor at {address}:{port}",
                     host=name,

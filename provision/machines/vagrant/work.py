@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from provision.machines.vagrant.command import Command
 
 # After this line Vagrant only waits for the machine, so the next one can be created.
-_WAITING = re.compile(r"Waiting for (?:domain|machine|the machine)")
+_WAITING_LINE = re.compile(r"Waiting for (?:domain|machine|the machine)")
 _HOST_KEY = re.compile(r"provision-host-key (\S+ \S+)")
 _STEP = re.compile(r"==> [^:]+: (.*)")
 
@@ -112,7 +112,7 @@ def bring_up(
         )
         try:
             for line in lines:
-                if _WAITING.search(line):
+                if _WAITING_LINE.search(line):
                     creation.close()
                 if key := _HOST_KEY.search(line):
                     keys.append(key[1])

@@ -9,12 +9,12 @@ from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 from provision.runner.variables.reserved import refuse_computed
 
-_OWN = ("name", "groups")
+_OWN_PARAMS = ("name", "groups")
 
 
 def run(context: TaskContext) -> Result:
     args = context.args
-    variables: dict[str, Any] = {key: args[key] for key in args if key not in _OWN}
+    variables: dict[str, Any] = {key: args[key] for key in args if key not in _OWN_PARAMS}
     refuse_computed(variables, context.task.at)
     name = str(args["name"])
     host, _, port = name.partition(":")

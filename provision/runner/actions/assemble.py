@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.agent.modules.assemble import SPEC, chosen, joined
+from provision.agent.modules.assemble import SPEC, fragment_names, join_fragments
 from provision.agent.modules.copy import SPEC as COPY
 from provision.agent.task import ModuleFailed
 from provision.errors import TaskFailed
@@ -20,7 +20,7 @@ def run(context: TaskContext) -> Result:
     at = context.task.at
     folder = find(context.search(), "files", str(args["src"]), at=at, directory=True)
     try:
-        names = chosen(
+        names = fragment_names(
             (entry.name for entry in folder.iterdir() if entry.is_file()),
             args["regexp"],
             args["ignore_hidden"],
@@ -29,7 +29,7 @@ def run(context: TaskContext) -> Result:
         raise TaskFailed(error.message, at=at) from None
     vault = context.run.options.vault
     parts = [read(folder / name, vault, args["decrypt"], at) for name in names]
-    content = joined(parts, args["delimiter"])
+    content = join_fragments(parts, args["delimiter"])
     names_of_copy = {param.name for param in COPY.params} - {"src", "remote_src"}
     copy_args = {name: value for name, value in args.items() if name in names_of_copy}
     result = send(context, Content(content), None, COPY.validate(copy_args))

@@ -12,5 +12,5 @@ def run(context: TaskContext) -> Result:
     return job_status(context, context.args)
 
 
-_SHOWN = tuple(param for param in SPEC.params if not param.name.startswith("_"))
-ACTION = Action(SPEC._replace(params=_SHOWN), run)
+_PUBLIC_PARAMS = tuple(param for param in SPEC.params if not param.name.startswith("_"))
+ACTION = Action(SPEC._replace(params=_PUBLIC_PARAMS), run)

@@ -16,13 +16,13 @@ from typing import Any, NamedTuple
 from provision.agent.modules.copy import SPEC
 from provision.errors import TaskFailed
 from provision.runner.context import Action, TaskContext
-from provision.runner.files.contents import INLINE, Content
+from provision.runner.files.contents import MAX_INLINE_SIZE, Content
 from provision.runner.files.folders import Part, Tree
 from provision.runner.files.lookup import find, read
 from provision.runner.outcome import Result
 from provision.transport.session import Reply, chains
 
-WINDOW = 8
+MAX_PENDING_CALLS = 8
 """Calls for a folder that are in progress at the same time."""
 _PARAMETERS = frozenset(param.name for param in SPEC.params)
 
@@ -64,7 +64,7 @@ def send(
         **_file_args(context, content, source, args),
         "src": str(source) if source else None,
         "original_basename": source.name if source else None,
-        "content_follows": len(content.data) <= INLINE,
+        "content_follows": len(content.data) <= MAX_INLINE_SIZE,
     }
     result = context.call("copy", call_args, content.data if call_args["content_follows"] else b"")
     if result.get("need_content"):
@@ -176,7 +176,7 @@ def _send_tree(context: TaskContext, tree: Tree, destination: str) -> Iterator[R
 
 
 class _SmallFile(NamedTuple):
-    """A file of at most ``INLINE`` bytes, which is sent together with others."""
+    """A file of at most ``MAX_INLINE_SIZE`` bytes, which is sent together with others."""
 
     content: Content
     source: str
@@ -245,7 +245,7 @@ class _Pipeline:
         """Send a call, and yield the results that have arrived. Raises Unreachable."""
         request = self._context.request(module, args, blob, chain=self._chain)
         self._replies.append(self._context.submit(request))
-        while len(self._replies) > WINDOW:
+        while len(self._replies) > MAX_PENDING_CALLS:
             yield from self._next()
 
     def finish(self) -> Iterator[Result]:

@@ -11,7 +11,7 @@ import posixpath
 from typing import Any
 
 from provision.agent.docker.connection import CONNECTION
-from provision.agent.modules.docker_stack import RETURNS, SHARED
+from provision.agent.modules.docker_stack import RETURNS, SHARED_PARAMS
 from provision.agent.modules.docker_stack import SPEC as MODULE
 from provision.agent.spec import Param, Spec
 from provision.compose import Source, load_stack
@@ -100,7 +100,7 @@ ACTION = Action(
         name=MODULE.name,
         collection=MODULE.collection,
         summary="Deploy or remove a stack of compose files. Run it on a swarm manager.",
-        params=(*SHARED, _COMPOSE, *CONNECTION),
+        params=(*SHARED_PARAMS, _COMPOSE, *CONNECTION),
         refused=(
             ("docker_cli", "the module uses the API of the Docker Engine, not the docker command"),
             ("cli_context", "the module does not use the docker command; set docker_host"),

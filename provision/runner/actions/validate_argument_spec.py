@@ -19,7 +19,7 @@ from provision.runner.outcome import Result
 Options = Mapping[str, Mapping[str, Any]]
 
 _TEXT = frozenset({"str", "path", "raw"})
-_UNCHECKED = frozenset({"raw", "json", "jsonarg", "bytes", "bits"})
+_UNCHECKED_TYPES = frozenset({"raw", "json", "jsonarg", "bytes", "bits"})
 
 
 def run(context: TaskContext) -> Result:
@@ -163,7 +163,7 @@ def _reason(option: Mapping[str, Any], error: ArgumentError) -> str:
 
 def _convert(kind: str, value: Any) -> Any:
     """Convert a value to a type. Raises ArgumentError."""
-    if kind in _UNCHECKED:
+    if kind in _UNCHECKED_TYPES:
         return value
     if kind in _TEXT:
         return json.dumps(value) if isinstance(value, dict | list) else str(value)

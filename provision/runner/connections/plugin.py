@@ -54,12 +54,12 @@ class ConnectionPlugin:
         with tempfile.TemporaryDirectory() as private:
             file = Path(private, "input")
             file.write_bytes(stdin)
-            _explained(self.host, lambda: self.plugin.put_file(str(file), f"{folder}/input"))
+            _call_plugin(self.host, lambda: self.plugin.put_file(str(file), f"{folder}/input"))
         line = f"{command} < {folder}/input; status=$?; rm -rf {folder}; exit $status"
         return self._execute(line, b"")
 
     def _execute(self, command: str, stdin: bytes) -> tuple[int, bytes, bytes]:
-        status, out, err = _explained(
+        status, out, err = _call_plugin(
             self.host, lambda: self.plugin.exec_command(command, in_data=stdin or None)
         )
         return int(status), bytes(out), bytes(err)
@@ -81,7 +81,7 @@ def find_plugin(
     if loader is None or not loader.find_plugin_with_context(name).resolved:
         return None
     seen = Variables(variables) if isinstance(variables, Scope) else variables
-    return _explained(host, lambda: _load(loader, name, host, seen, settings))
+    return _call_plugin(host, lambda: _load(loader, name, host, seen, settings))
 
 
 def _load(
@@ -113,7 +113,7 @@ def read_options(names: Iterable[str], variables: Mapping[str, Any], host: str) 
     return {name: variables[name] for name in sorted(names) if name in variables}
 
 
-def _explained(host: str, call: Callable[[], T]) -> T:
+def _call_plugin(host: str, call: Callable[[], T]) -> T:
     """Call a plugin, and translate its errors."""
     try:
         return call()

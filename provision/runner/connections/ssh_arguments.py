@@ -10,7 +10,7 @@ from provision.errors import InventoryError
 from provision.located import location_of
 from provision.transport.target import FORWARD_AGENT
 
-_IRRELEVANT = frozenset(
+_IRRELEVANT_SETTINGS = frozenset(
     {
         "batchmode",
         "compression",
@@ -40,7 +40,7 @@ _OPTIONS = {
     "userknownhostsfile": "known_hosts",
     "user": "user",
 }
-_CONFIGURED = frozenset(
+_SSH_CONFIG_SETTINGS = frozenset(
     {"connectionattempts", "hostkeyalias", "hostname", "identitiesonly", "proxycommand"}
 )
 """Settings that the transport reads from an SSH configuration file."""
@@ -109,13 +109,13 @@ def parse(text: Any, variable: str) -> SshArguments:
             continue
         name, _, setting = value.replace("=", " ", 1).strip().partition(" ")
         key = name.lower()
-        if key in _IRRELEVANT:
+        if key in _IRRELEVANT_SETTINGS:
             continue
         if key in _OPTIONS:
             _set(arguments, _OPTIONS[key], setting.strip(), variable, at)
         elif key == "forwardagent" and setting.strip().lower() == "yes":
             arguments.ssh_options += (FORWARD_AGENT,)
-        elif key in _CONFIGURED and setting.isprintable():
+        elif key in _SSH_CONFIG_SETTINGS and setting.isprintable():
             arguments.ssh_options += (f"{key} {setting.strip()}",)
         else:
             arguments.unused += (f"-o {name}",)

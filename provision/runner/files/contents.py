@@ -13,10 +13,10 @@ from provision.agent.files import md5sum
 from provision.errors import Location
 from provision.runner.files.lookup import read
 
-INLINE = 128 * 1024
+MAX_INLINE_SIZE = 128 * 1024
 """Content up to this size is always sent. Larger content is only sent if the node needs it."""
 
-LARGE = 1 << 20
+MIN_SHARED_SIZE = 1 << 20
 """Files of at least this size are in memory only once for all hosts that receive them."""
 
 
@@ -68,7 +68,7 @@ class Contents:
             stat = path.stat()
         except OSError:
             return self._read(path, decrypt, at)  # raises an error with the reason
-        if stat.st_size < LARGE:
+        if stat.st_size < MIN_SHARED_SIZE:
             return self._read(path, decrypt, at)
         key = (path, decrypt, stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns)
         with self._lock:

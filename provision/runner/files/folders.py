@@ -7,9 +7,9 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from provision.runner.files.contents import INLINE, Content
+from provision.runner.files.contents import MAX_INLINE_SIZE, Content
 
-BATCH = 1024 * 1024
+BATCH_SIZE = 1024 * 1024
 """Bytes of small files that are sent together."""
 MAX_BATCHES = 16
 """How many batches stay in memory for hosts that need them later."""
@@ -84,8 +84,8 @@ def _steps(parts: Sequence[Part]) -> Iterator[Step]:
     small: list[Part] = []
     size = 0
     for part in parts:
-        is_small = part.kind == "file" and part.size <= INLINE
-        if small and (not is_small or size + part.size > BATCH):
+        is_small = part.kind == "file" and part.size <= MAX_INLINE_SIZE
+        if small and (not is_small or size + part.size > BATCH_SIZE):
             yield tuple(small)
             small, size = [], 0
         if is_small:

@@ -24,7 +24,7 @@ from provision.runner.foreign.imports import Closure, uses_ansible
 from provision.transport.payload import Payload
 
 _JSON_ARGUMENTS = b"<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"
-_COMMON = b"#<<INCLUDE_ANSIBLE_MODULE_COMMON>>"
+_MODULE_COMMON_MARKER = b"#<<INCLUDE_ANSIBLE_MODULE_COMMON>>"
 _COMMON_IMPORT = b"from ansible.module_utils.basic import *"
 _TEXT = frozenset(range(0x20, 0x100)) | set(b"\t\n\r\f\b\x1b")
 
@@ -95,7 +95,7 @@ def _read_program(
         full = f"ansible.modules.{short}"
     else:
         full = f"ansible_collections.{collection}.plugins.modules.{short}"
-    content = content.replace(_COMMON, _COMMON_IMPORT)
+    content = content.replace(_MODULE_COMMON_MARKER, _COMMON_IMPORT)
     if uses_ansible(content, full.rpartition(".")[0]):
         return PythonProgram(full, _pack(full, content, collections, utilities))
     if any(byte not in _TEXT for byte in content[:1024]):

@@ -15,7 +15,7 @@ from provision.runner.variables.layers import Layers
 from provision.runner.variables.vars_files import VarsFiles
 from provision.templating import OMIT, Scope, Templar, is_template
 
-_RENDERED = (
+_RENDERED_KEYWORDS = (
     *("name", "hosts", "gather_facts", "serial", "strategy", "order", "max_fail_percentage"),
     "force_handlers",
 )
@@ -33,7 +33,7 @@ def render_keywords(
         TemplateError: A template fails, for example because it uses variables of hosts.
         PlaybookError: A keyword cannot have the value that its template gives.
     """
-    templates = {name: getattr(play, name) for name in _RENDERED}
+    templates = {name: getattr(play, name) for name in _RENDERED_KEYWORDS}
     templates = {name: value for name, value in templates.items() if _contains_template(value)}
     if not templates:
         return play

@@ -65,7 +65,7 @@ class PlayState:
             "play_hosts": self._active_batch,
             "ansible_play_batch": self._active_batch,
             "playbook_dir": str(self.directory),
-            **magic.of_roles(play.roles),
+            **magic.role_name_variables(play.roles),
         }
         self._before_start: set[str] = set()
         self._selected: dict[int, bool] = {}
@@ -98,7 +98,7 @@ class PlayState:
         connection: dict[str, Any] = {}
         if task is not None:
             task_vars = task.settings.vars[::-1]
-            connection = magic.of_connection(
+            connection = magic.connection_defaults(
                 host,
                 task.settings,
                 run.options,
@@ -165,7 +165,7 @@ class PlayState:
             chain = (role, *reversed(role.parents))
             dependencies = role.dependencies[::-1]
             layers = self._role_layers[id(role)] = (
-                magic.of_role(role),
+                magic.role_variables(role),
                 tuple(r.params for r in chain if r.params),
                 (
                     *(role.entry_vars, role.vars),
@@ -191,7 +191,7 @@ class PlayState:
         new = [role for role in roles if role not in self._named_roles]
         if new:
             self._named_roles += new
-            self.magic.update(magic.of_roles(self._named_roles))
+            self.magic.update(magic.role_name_variables(self._named_roles))
 
     def add_roles(self, roles: Sequence[Role], handlers: Sequence[Node]) -> None:
         """Add roles whose variables all tasks see from now on, and handlers."""

@@ -37,7 +37,7 @@ from provision.templating import Scope, is_template
 from provision.templating.names import names_in, names_used
 from provision.transport.session import Request, Session, chains
 
-WINDOW = 32
+MAX_PENDING_TASKS = 32
 """Tasks per host that are in progress at the same time."""
 
 LOCAL_MODULES = frozenset(
@@ -47,15 +47,15 @@ LOCAL_MODULES = frozenset(
 )
 """Modules that affect nothing but their node, and do not wait for anything else."""
 
-_CHANGING = frozenset(
+_CROSS_HOST_VARIABLES = frozenset(
     {"hostvars", "vars", "ansible_play_hosts", "ansible_play_batch", "play_hosts"}
 )
 """Variables that other hosts change."""
-_IMPLICIT = resolver.NAMES | {OPEN_FILES_VARIABLE}
+_IMPLICIT_VARIABLES = resolver.NAMES | {OPEN_FILES_VARIABLE}
 """Variables that affect a task even if it does not name them."""
 _UNSET = ("any_errors_fatal", "run_once", "throttle", "delegate_to")
 """Keywords that a task sent early must not have."""
-_CONSTANT = ("check_mode", "diff", "no_log", "timeout")
+_CONSTANT_KEYWORDS = ("check_mode", "diff", "no_log", "timeout")
 """Keywords that must not be templates."""
 
 
@@ -120,10 +120,10 @@ class Pipeline:
             return sent
         chain = next(chains)
         session: Session | None = None
-        pending = set(_CHANGING)
+        pending = set(_CROSS_HOST_VARIABLES)
         following = self._play.cursors[host].following()
         with contextlib.ExitStack() as stack:
-            for step in itertools.islice(itertools.chain([first], following), WINDOW):
+            for step in itertools.islice(itertools.chain([first], following), MAX_PENDING_TASKS):
                 task = step.task
                 if not self._is_suitable(task):
                     break
@@ -162,7 +162,7 @@ class Pipeline:
                 and task.retries is None
                 and task.async_ is None
                 and all(getattr(settings, name) in (None, False) for name in _UNSET)
-                and not any(is_template(getattr(settings, name)) for name in _CONSTANT)
+                and not any(is_template(getattr(settings, name)) for name in _CONSTANT_KEYWORDS)
             )
         return suitable
 
@@ -177,7 +177,7 @@ class Pipeline:
             values = [task.args, settings.environment, settings.module_defaults]
             self._names[task.id] = names_used([*values, settings.become_user], settings.when)
         _check_names(self._names[task.id], executor.scope, pending)
-        connection = names_used(layers.among(_IMPLICIT))
+        connection = names_used(layers.among(_IMPLICIT_VARIABLES))
         _check_names(connection, executor.scope, pending)
 
     def _decides_on_next(self, executor: TaskExecutor) -> bool:

@@ -16,7 +16,9 @@ from provision.templating import Scope, is_template
 from provision.templating.names import names_used
 
 
-def excuse(task: Task, scope: Scope, collected: CollectedVariables, result: Result) -> Result:
+def skip_if_guess_failed(
+    task: Task, scope: Scope, collected: CollectedVariables, result: Result
+) -> Result:
     """Return a task's result, or a skipped result if the task failed because of guessed values."""
     if not result.get("failed") or not collected.guessed:
         return result

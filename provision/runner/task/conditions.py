@@ -19,7 +19,7 @@ def first_false(task: Task, scope: Scope, templar: Templar) -> Any:
     return None
 
 
-def judge(task: Task, result: Result, scope: Scope, templar: Templar) -> None:
+def apply_result_conditions(task: Task, result: Result, scope: Scope, templar: Templar) -> None:
     """Apply ``changed_when`` and ``failed_when`` to a result."""
     if not task.changed_when and not task.failed_when:
         return

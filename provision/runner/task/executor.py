@@ -27,7 +27,7 @@ from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.task import check_mode, conditions
-from provision.runner.task.loops import Item, combine, items_of, turns
+from provision.runner.task.loops import Item, combine, items_of, items_with_calls
 from provision.runner.task.preparation import TaskPreparation
 from provision.runner.variables.collected import update_of
 from provision.templating import Scope, is_template
@@ -141,7 +141,7 @@ class TaskExecutor:
         item_results: list[Result] = []
         pause = self.preparation.number("pause", task.loop.pause, 0.0, self.scope)
         registered: dict[str, Any] = {}
-        for item, sent in turns(task, self.spec, items, self.scope, self._send_item):
+        for item, sent in items_with_calls(task, self.spec, items, self.scope, self._send_item):
             if item_results and pause and self._run.cancelled.wait(pause):
                 break
             if sent is not None:
@@ -269,7 +269,7 @@ class TaskExecutor:
             result["attempts"] = number
         self._collect_variables(result, context)
         if not result.get("skipped"):
-            conditions.judge(task, result, context.scope, self._templar)
+            conditions.apply_result_conditions(task, result, context.scope, self._templar)
         return result
 
     def _call(self, context: TaskContext) -> Result:
@@ -341,7 +341,7 @@ class TaskExecutor:
         if not self._run.options.check:
             return result
         collected = self._run.collected(self.host)
-        excused = check_mode.excuse(self.task, scope, collected, result)
+        excused = check_mode.skip_if_guess_failed(self.task, scope, collected, result)
         if excused is not result:  # users need to know what check mode cannot check
             self._censor.always_shown = True
         return excused

@@ -28,7 +28,7 @@ _HINTS: dict[type, str] = {
 }
 """Hints for loops that are not lists, by their type."""
 
-WINDOW = 32
+MAX_PENDING_CALLS = 32
 """Calls of a loop that are in progress at the same time."""
 
 
@@ -66,7 +66,7 @@ def items_of(task: Task, scope: Scope, templar: Templar) -> list[Item]:
     return [_item(loop, values, number) for number in range(len(values))]
 
 
-def turns(
+def items_with_calls(
     task: Task,
     spec: Spec,
     items: list[Item],
@@ -75,8 +75,9 @@ def turns(
 ) -> Iterator[tuple[Item, TaskContext | None]]:
     """Yield each item, and the call that has been sent for it or None.
 
-    If no item depends on the result of an earlier one, ``send`` sends up to ``WINDOW`` calls before
-    the first reply arrives, so that the loop takes one round trip. The node runs them in order.
+    If no item depends on the result of an earlier one, ``send`` sends up to ``MAX_PENDING_CALLS``
+    calls before the first reply arrives, so that the loop takes one round trip. The node runs them
+    in order.
     """
     if len(items) < 2 or not _are_independent(task, spec, scope):
         for item in items:
@@ -85,7 +86,7 @@ def turns(
     waiting: deque[tuple[Item, TaskContext | None]] = deque()
     for item in items:
         waiting.append((item, send(item)))
-        if len(waiting) > WINDOW:
+        if len(waiting) > MAX_PENDING_CALLS:
             yield waiting.popleft()
     yield from waiting
 

@@ -11,7 +11,7 @@ from provision.runner.fact_cache import FactCache
 from provision.runner.variables.reserved import is_reserved
 
 _PREFIX = "ansible_"
-_GATHERED = "_ansible_facts_gathered"
+_GATHERED_KEY = "_ansible_facts_gathered"
 """The name of ``has_gathered`` in the cache."""
 
 
@@ -50,7 +50,7 @@ class CollectedVariables:
         self.has_gathered = False
         if cache is not None:
             facts = cache.read(host)
-            self.has_gathered = facts.pop(_GATHERED, False) is True
+            self.has_gathered = facts.pop(_GATHERED_KEY, False) is True
             self.add_facts(facts)
             self._cache = cache
 
@@ -78,7 +78,7 @@ class CollectedVariables:
         """Return all facts by the names that modules gave them."""
         bare = {*self.unprefixed, "ansible_local"}
         facts = {n if n in bare else _PREFIX + n: value for n, value in self.facts.items()}
-        return {**facts, _GATHERED: self.has_gathered}
+        return {**facts, _GATHERED_KEY: self.has_gathered}
 
     def clear_facts(self) -> None:
         """Forget all facts (``meta: clear_facts``)."""

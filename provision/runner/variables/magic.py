@@ -18,7 +18,7 @@ from provision.playbook.model import Role, Settings
 from provision.runner.connections.resolver import LOCAL_NAMES
 from provision.runner.options import RunOptions
 
-OF_LOCALHOST = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+LOCALHOST_VARIABLES = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
 """Variables of localhost if the inventory does not contain it."""
 
 
@@ -73,7 +73,7 @@ def settings(options: RunOptions) -> dict[str, Any]:
     }
 
 
-def of_run(options: RunOptions, inventory_sources: list[str]) -> dict[str, Any]:
+def run_variables(options: RunOptions, inventory_sources: list[str]) -> dict[str, Any]:
     """Return the variables that are the same for all hosts and plays."""
     return {
         "ansible_check_mode": options.check,
@@ -93,7 +93,7 @@ def of_run(options: RunOptions, inventory_sources: list[str]) -> dict[str, Any]:
     }
 
 
-def of_inventory(host: Host) -> dict[str, Any]:
+def inventory_paths(host: Host) -> dict[str, Any]:
     """Return the file that first names a host, and its folder. A list of hosts has no folder."""
     source = host.source
     if source is None or not Path(source).exists():
@@ -102,7 +102,7 @@ def of_inventory(host: Host) -> dict[str, Any]:
     return {"inventory_file": str(file), "inventory_dir": str(file.parent)}
 
 
-def of_connection(
+def connection_defaults(
     host: str,
     settings: Settings,
     options: RunOptions,
@@ -126,7 +126,7 @@ def of_connection(
     }
 
 
-def of_roles(roles: Sequence[Role]) -> dict[str, Any]:
+def role_name_variables(roles: Sequence[Role]) -> dict[str, Any]:
     """Return the names of a play's roles, and of the roles that these depend on."""
     # All parents of an included role include it. A dependency also has other parents.
     dependencies = [role.name for role in roles if len(role.parents) > len(role.includers)]
@@ -141,7 +141,7 @@ def of_roles(roles: Sequence[Role]) -> dict[str, Any]:
     }
 
 
-def of_role(role: Role) -> dict[str, Any]:
+def role_variables(role: Role) -> dict[str, Any]:
     """Return the variables that only the tasks of a role see."""
     variables: dict[str, Any] = {
         "role_name": role.name if "/" in role.name else role.path.name,

@@ -31,7 +31,7 @@ _FAMILIES = re.compile(
     )""",
     re.VERBOSE,
 )
-_OF_RUNNER = frozenset(
+_RUNNER_VARIABLES = frozenset(
     {"environment", "group_names", "groups", "hostvars", "inventory_dir", "inventory_file"}
     | {"inventory_hostname", "inventory_hostname_short", "item", "omit", "play_hosts"}
     | {"playbook_dir", "role_name", "role_names", "role_path", "vars"}
@@ -43,7 +43,7 @@ def is_reserved(name: str) -> bool:
     """Return whether a node must not set a variable of this name."""
     return (
         name in resolver.NAMES
-        or name in _OF_RUNNER
+        or name in _RUNNER_VARIABLES
         or _FAMILIES.fullmatch(name) is not None
         or name in native_environment().globals  # functions such as lookup
     )

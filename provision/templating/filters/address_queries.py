@@ -93,7 +93,7 @@ def read_interface(value: Any, version: int | None = None) -> Interface | None:
         return None
 
 
-def _if(holds: Callable[[Interface], Any]) -> Callable[[Interface], Any]:
+def _value_if(holds: Callable[[Interface], Any]) -> Callable[[Interface], Any]:
     return lambda iface: iface.value if holds(iface) else None
 
 
@@ -194,9 +194,9 @@ QUERIES: dict[str, Callable[[Interface], Any]] = {
     "ipv4": _to_ipv4,
     "ipv6": lambda iface: iface.value if iface.net.version == 6 else str(iface.net.ipv6()),
     "last_usable": _of_network(lambda iface: str(address_of(iface.usable()[1]))),
-    "link-local": _if(lambda iface: iface.net.ip.is_link_local()),
-    **dict.fromkeys(("lo", "loopback"), _if(lambda iface: iface.net.ip.is_loopback())),
-    "multicast": _if(lambda iface: iface.net.is_multicast()),
+    "link-local": _value_if(lambda iface: iface.net.ip.is_link_local()),
+    **dict.fromkeys(("lo", "loopback"), _value_if(lambda iface: iface.net.ip.is_loopback())),
+    "multicast": _value_if(lambda iface: iface.net.is_multicast()),
     "net": lambda iface: str(iface.net) if iface.is_network else None,
     "netmask": lambda iface: str(iface.net.netmask),
     **dict.fromkeys(("network", "network_id"), lambda iface: str(iface.net.network)),
@@ -207,8 +207,8 @@ QUERIES: dict[str, Callable[[Interface], Any]] = {
     "peer": _peer,
     "prefix": lambda iface: iface.net.prefixlen,
     "previous_usable": _of_network(lambda iface: iface.neighbor(-1)),
-    "private": _if(lambda iface: iface.is_private),
-    "public": _if(lambda iface: iface.is_public),
+    "private": _value_if(lambda iface: iface.is_private),
+    "public": _value_if(lambda iface: iface.is_public),
     "range_usable": _of_network(
         lambda iface: "-".join(str(address_of(end)) for end in iface.usable())
     ),
@@ -216,7 +216,7 @@ QUERIES: dict[str, Callable[[Interface], Any]] = {
     "size": lambda iface: iface.net.size,
     "size_usable": lambda iface: {1: 0, 2: 2}.get(iface.net.size, iface.net.size - 2),
     "type": lambda iface: "network" if iface.is_network else "address",
-    "unicast": _if(lambda iface: iface.net.is_unicast()),
+    "unicast": _value_if(lambda iface: iface.net.is_unicast()),
     "version": lambda iface: iface.net.version,
     "wrap": _wrap,
 }

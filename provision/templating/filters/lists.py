@@ -183,13 +183,13 @@ def union(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
 def intersect(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items that are in both lists."""
     items, other = list(a), _members(b)
-    return [item for item in _distinct(items) if _in(item, other)]
+    return [item for item in _distinct(items) if _is_member(item, other)]
 
 
 def difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items of the first list that are not in the second."""
     items, other = list(a), _members(b)
-    return [item for item in _distinct(items) if not _in(item, other)]
+    return [item for item in _distinct(items) if not _is_member(item, other)]
 
 
 def symmetric_difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
@@ -198,7 +198,7 @@ def symmetric_difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     return [*difference(first, second), *difference(second, first)]
 
 
-def _in(value: Any, members: Any) -> bool:
+def _is_member(value: Any, members: Any) -> bool:
     try:
         return value in members
     except TypeError:  # a set cannot contain an unhashable value

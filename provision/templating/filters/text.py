@@ -20,7 +20,7 @@ _STYLES = {
     "cblock": {"beginning": "/*", "decoration": " * ", "end": " */"},
     "xml": {"beginning": "<!--", "decoration": " - ", "end": "-->"},
 }
-_PARTS = (
+_URL_PARTS = (
     *("scheme", "netloc", "path", "query", "fragment"),
     *("username", "password", "hostname", "port"),
 )
@@ -74,7 +74,7 @@ def split_url(value: Any, query: str = "") -> Any:
     """Return the parts of a URL as a mapping, or one part."""
     try:
         parts = urlsplit(_only_text(value, "urlsplit"))
-        values = {name: getattr(parts, name) for name in _PARTS}
+        values = {name: getattr(parts, name) for name in _URL_PARTS}
     except ValueError as error:
         raise TemplateError(f"'{value}' is not a URL: {error}") from None
     if not query:
@@ -82,7 +82,7 @@ def split_url(value: Any, query: str = "") -> Any:
     if query not in values:
         raise TemplateError(
             f"unknown URL component: {query}",
-            hint=did_you_mean(query, _PARTS) or f"use one of {', '.join(_PARTS)}",
+            hint=did_you_mean(query, _URL_PARTS) or f"use one of {', '.join(_URL_PARTS)}",
         )
     return values[query]
 

@@ -13,7 +13,7 @@ from provision.templating.filters import lists as list_filters
 from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
 
-_SHORT = r"(?P<start>\w+-)?(?P<end>\w+)(?P<stride>/\w+)?(?P<format>:.+)?"
+_SEQUENCE_SHORTHAND = r"(?P<start>\w+-)?(?P<end>\w+)(?P<stride>/\w+)?(?P<format>:.+)?"
 
 
 def items(request: Request) -> list[Any]:
@@ -138,7 +138,7 @@ def _sequence_options(term: str) -> dict[str, Any]:
         return pairs
     if not term.strip():
         return {}
-    match = re.fullmatch(_SHORT, term.strip())
+    match = re.fullmatch(_SEQUENCE_SHORTHAND, term.strip())
     if not match:
         raise TemplateError(f"'{term}' is not a sequence", hint="write it like 1-9/2:web%02d")
     options = {"end": match["end"]}

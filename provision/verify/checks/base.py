@@ -21,8 +21,8 @@ from provision.verify.consul_tokens import ConsulTokens
 UNREACHABLE = 255
 """The exit status of a command on a node that cannot be reached. `ssh` uses the same one."""
 
-LATE = "no answer in time"
-REFUSED = "connection refused"
+TIMED_OUT = "no answer in time"
+CONNECTION_REFUSED = "connection refused"
 
 HTTP_TIMEOUT = 30
 """Seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one before it
@@ -173,7 +173,9 @@ class NoAnswer(Exception):
             if text in reason:
                 return cls(finding)
         problem = "cannot be reached" if unreachable else f"cannot {action}"
-        hint = "run `provision bootstrap` to start the service" if reason == REFUSED else ""
+        hint = (
+            "run `provision bootstrap` to start the service" if reason == CONNECTION_REFUSED else ""
+        )
         return cls(Finding(node.name, problem, reason, hint, unreachable))
 
 
@@ -298,7 +300,7 @@ class ClusterView:
         for node, reported in zip(nodes, findings, strict=True):
             for finding in dict.fromkeys(reported):
                 reporters.setdefault(finding, []).append(node.name)
-        return [_attributed(finding, names) for finding, names in reporters.items()]
+        return [_with_reporters(finding, names) for finding, names in reporters.items()]
 
 
 def _output(answer: Answer, node: Node, action: str) -> str:
@@ -308,7 +310,7 @@ def _output(answer: Answer, node: Node, action: str) -> str:
     return answer.stdout
 
 
-def _attributed(finding: Finding, reporters: Sequence[str]) -> Finding:
+def _with_reporters(finding: Finding, reporters: Sequence[str]) -> Finding:
     if finding.node in (CLUSTER, *reporters):
         return finding
     shown = ", ".join(reporters) if len(reporters) <= 3 else f"{len(reporters)} nodes"

@@ -55,13 +55,13 @@ def leader(view: ClusterView) -> Iterator[Finding]:
             yield Finding(node_name, f"follows the unknown Consul leader {address}")
 
 
-_BOOTSTRAP = "run `provision bootstrap consul`"
-_ROTATE = "run `provision consul rotate gossip`"
+_BOOTSTRAP_HINT = "run `provision bootstrap consul`"
+_ROTATE_HINT = "run `provision consul rotate gossip`"
 
 
 @check("consul.autopilot", "autopilot reports all servers as healthy voters, and a quorum to spare")
 def autopilot(view: ClusterView) -> Iterator[Finding]:
-    yield from _through_any(view, lambda server: _autopilot(view, server))
+    yield from _try_servers(view, lambda server: _autopilot(view, server))
 
 
 def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -72,12 +72,12 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
         state = names.get(server.name)
         if state is None:
             unhealthy = True
-            yield Finding(server.name, "is not among Consul's servers", hint=_BOOTSTRAP)
+            yield Finding(server.name, "is not among Consul's servers", hint=_BOOTSTRAP_HINT)
         elif not (state.get("Healthy") and state.get("Voter")):
             unhealthy = True
             fields = ("Healthy", "Voter", "SerfStatus")
             reason = ", ".join(f"{field}={state.get(field)}" for field in fields)
-            yield Finding(server.name, "is not a healthy Consul server", reason, _BOOTSTRAP)
+            yield Finding(server.name, "is not a healthy Consul server", reason, _BOOTSTRAP_HINT)
     needed, tolerance = (len(view.servers) - 1) // 2, health.get("FailureTolerance", -1)
     if tolerance < needed and not unhealthy:  # unhealthy servers already have findings
         yield Finding(CLUSTER, f"has a Consul failure tolerance of {tolerance} instead of {needed}")
@@ -90,7 +90,7 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 @check("consul.peers", "the raft peers are exactly the inventory's servers, one of them leader")
 def peers(view: ClusterView) -> Iterator[Finding]:
-    yield from _through_any(view, lambda server: _peers(view, server))
+    yield from _try_servers(view, lambda server: _peers(view, server))
 
 
 def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -102,7 +102,7 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
     expected = {server.name: f"{server.address}:8300" for server in view.servers}
     for name, address in expected.items():
         if name not in actual:
-            yield Finding(name, "is not a voting raft peer of Consul", hint=_BOOTSTRAP)
+            yield Finding(name, "is not a voting raft peer of Consul", hint=_BOOTSTRAP_HINT)
         elif actual[name] != address:
             yield Finding(name, f"is a raft peer at {actual[name]} instead of {address}")
     for name in sorted(actual.keys() - expected.keys()):
@@ -125,7 +125,7 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
     for other in view.nodes:
         row = alive.get(other.name)
         if row is None:
-            yield Finding(other.name, "is not alive in Consul", hint=_BOOTSTRAP)
+            yield Finding(other.name, "is not alive in Consul", hint=_BOOTSTRAP_HINT)
         elif row["Addr"] != other.address:
             problem = f"has the Consul address {row['Addr']} instead of {other.address}"
             yield Finding(other.name, problem)
@@ -139,7 +139,7 @@ _ALIVE, _LEFT = 1, 3  # serf.MemberStatus
 
 @check("consul.kv", "a key written through one server is read consistently through every node")
 def kv(view: ClusterView) -> Iterator[Finding]:
-    yield from _through_any(view, lambda server: _kv(view, server))
+    yield from _try_servers(view, lambda server: _kv(view, server))
 
 
 def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
@@ -167,7 +167,7 @@ def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
 _KEYS = "provision/probe/"
 """Prefix of the keys ``SECONDS-RANDOM`` that this check writes."""
 
-_STALE = 3600.0
+_LEFTOVER_AGE = 3600.0
 """Age in seconds at which such a key was left by an interrupted check. The age comes from the clock
 of the machine that wrote the key, which may be wrong."""
 
@@ -180,7 +180,7 @@ def _remove_leftovers(view: ClusterView, server: Node) -> None:
         return
     for key in map(str, keys):
         written, dash, _ = key.rsplit("/", 1)[-1].partition("-")
-        if dash and written.isdigit() and time.time() - int(written) > _STALE:
+        if dash and written.isdigit() and time.time() - int(written) > _LEFTOVER_AGE:
             api.request(view, server, f"/v1/kv/{key}", method="DELETE")
 
 
@@ -202,7 +202,7 @@ def dns(view: ClusterView) -> Iterator[Finding]:
 @check("consul.encryption", "gossip is encrypted on every node, with one key")
 def encryption(view: ClusterView) -> Iterator[Finding]:
     """Read ``/v1/operator/keyring``, which counts the members that hold each key, per pool."""
-    yield from _through_any(view, lambda server: _encryption(view, server))
+    yield from _try_servers(view, lambda server: _encryption(view, server))
 
 
 def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -223,11 +223,11 @@ def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
         elif counts != [size]:
             key_counts = ", ".join(f"one on {count} nodes" for count in counts)
             yield Finding(
-                CLUSTER, f"has {len(counts)} gossip keys instead of one", key_counts, _ROTATE
+                CLUSTER, f"has {len(counts)} gossip keys instead of one", key_counts, _ROTATE_HINT
             )
 
 
-def _through_any(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) -> Iterator[Finding]:
+def _try_servers(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) -> Iterator[Finding]:
     """Return the findings of the first server that answers, and one for each that did not."""
     failures: dict[Finding, None] = {}  # without a leader, those of all servers are equal
     for server in view.servers:
@@ -241,13 +241,13 @@ def _through_any(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) ->
 
 @check("consul.snapshot", "Consul can save a complete snapshot of its state")
 def snapshot(view: ClusterView) -> Iterator[Finding]:
-    yield from _through_any(view, lambda server: _snapshot(view, server))
+    yield from _try_servers(view, lambda server: _snapshot(view, server))
 
 
 def _snapshot(view: ClusterView, node: Node) -> Iterator[Finding]:
     action = "save a snapshot of Consul"
     token = view.consul.management if view.consul else ""
-    printed = view.output(node, "sh", "-c", _SAVE, action=action, stdin=f"{token}\n")
+    printed = view.output(node, "sh", "-c", _SNAPSHOT_SCRIPT, action=action, stdin=f"{token}\n")
     if "verified snapshot" not in printed:
         reason = printed.strip()[:200] or "`consul snapshot save` printed nothing"
         raise NoAnswer.for_action(action, node, reason)
@@ -257,7 +257,7 @@ def _snapshot(view: ClusterView, node: Node) -> Iterator[Finding]:
 # The token is in no command line and no environment: printf is a command of the shell itself.
 # A server that passes on the leader's snapshot sometimes fails with status 500, or waits for a lost
 # connection. The next attempt succeeds. The last one has time for a large snapshot.
-_SAVE = """
+_SNAPSHOT_SCRIPT = """
 read -r token
 file=$(mktemp) && trap 'rm -f "$file"' EXIT
 for seconds in 10 10 35; do

@@ -13,7 +13,7 @@ from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse,
 
 API = "http://127.0.0.1:8500"
 
-FIRST_REPORT = 10.0
+FIRST_REPORT_TIMEOUT = 10.0
 """Seconds to wait for autopilot's first report, which comes 2 seconds after an election."""
 
 
@@ -72,7 +72,7 @@ def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
         NoAnswer: there is no report.
     """
     path, action = "/v1/operator/autopilot/health", "read the health of Consul's servers"
-    deadline = time.monotonic() + FIRST_REPORT
+    deadline = time.monotonic() + FIRST_REPORT_TIMEOUT
     while True:
         # The status is 429 while a server is unhealthy.
         body = text(view, node, path, action=action, any_status=True)

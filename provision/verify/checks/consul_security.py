@@ -18,7 +18,7 @@ def plain_rpc(view: ClusterView) -> Iterator[Finding]:
         action = f"connect to Consul's port {RPC_PORT}"
         if view.probe(node, "answers_plain_rpc", node.address, RPC_PORT, action=action):
             problem = f"accepts connections without TLS on Consul's port {RPC_PORT}"
-            yield Finding(node.name, problem, hint=_TURN_ON)
+            yield Finding(node.name, problem, hint=_ENABLE_TLS_HINT)
 
     yield from view.for_each(view.servers, check)
 
@@ -34,10 +34,10 @@ def https(view: ClusterView) -> Iterator[Finding]:
         days = port.get("days")
         if port.get("open"):
             problem = f"accepts clients without a certificate on Consul's port {CONSUL_PORT}"
-            yield Finding(node.name, problem, hint=_TURN_ON)
+            yield Finding(node.name, problem, hint=_ENABLE_TLS_HINT)
         elif days is None:
             problem = f"does not serve Consul's API over HTTPS on port {CONSUL_PORT}"
-            yield Finding(node.name, problem, str(port.get("error", "")), _TURN_ON)
+            yield Finding(node.name, problem, str(port.get("error", "")), _ENABLE_TLS_HINT)
         if days is not None and days < WARN_DAYS:
             hint = "run `provision consul rotate certs`"
             yield Finding(node.name, f"has a Consul certificate that {expiry(days)}", hint=hint)
@@ -45,7 +45,7 @@ def https(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.servers, check)
 
 
-_TURN_ON = "run `provision bootstrap consul` to turn on TLS"
+_ENABLE_TLS_HINT = "run `provision bootstrap consul` to turn on TLS"
 
 
 @check("consul.acl", "clients without a token can neither read nor write a key, on any node")

@@ -18,7 +18,7 @@ SOCKET = "/var/run/docker.sock"
 LABEL = "provision.probe"
 """Marks the services and configs that checks create in a swarm."""
 
-STALE = 300.0
+LEFTOVER_AGE = 300.0
 """Age in seconds at which such an object was left by an interrupted check."""
 
 
@@ -62,7 +62,7 @@ def remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
             view, manager, f"/{kind}{filters({'label': [LABEL]})}", f"list the checks' {kind}"
         )
         for row in listed:
-            if now - _seconds(row["CreatedAt"]) > STALE:
+            if now - _seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 engine(
                     view,
                     manager,

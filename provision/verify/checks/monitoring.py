@@ -45,7 +45,7 @@ def health(view: ClusterView, prometheus: Node) -> dict[str, dict[str, str]]:
         NoAnswer: Prometheus does not answer.
     """
     errors: dict[str, dict[str, str]] = {node.name: {} for node in view.nodes}
-    for target in _ask(view, prometheus, "targets?state=active")["activeTargets"]:
+    for target in _query_prometheus(view, prometheus, "targets?state=active")["activeTargets"]:
         labels = target["labels"]
         if labels.get("node") in errors:
             error = "" if target["health"] == "up" else target["lastError"] or NOT_COLLECTED
@@ -85,7 +85,7 @@ def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
             summary=alert["annotations"].get("summary", ""),
             since=alert["activeAt"],
         )
-        for alert in _ask(view, prometheus, "alerts")["alerts"]
+        for alert in _query_prometheus(view, prometheus, "alerts")["alerts"]
     ]
     return sorted(active, key=lambda alert: (alert.state, alert.name, alert.node))
 
@@ -103,6 +103,6 @@ def targets(prometheus: Node) -> Check:
     return metrics
 
 
-def _ask(view: ClusterView, prometheus: Node, path: str) -> Any:
+def _query_prometheus(view: ClusterView, prometheus: Node, path: str) -> Any:
     request = HttpRequest(f"http://127.0.0.1:{PORT}/api/v1/{path}")
     return view.json(prometheus, request, action="ask Prometheus")["data"]

@@ -42,7 +42,7 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
             view.working, lambda node: _wait_until_connected(view, manager, workload, node)
         )
         errors = workload.errors(view, manager) if findings else {}
-        yield from (_explained(finding, errors) for finding in findings)
+        yield from (_with_task_error(finding, errors) for finding in findings)
     finally:
         workload.remove(view, manager)
 
@@ -85,7 +85,7 @@ def _all_ready(view: ClusterView, manager: Node) -> bool:
         return True
 
 
-def _explained(finding: Finding, errors: dict[str, str]) -> Finding:
+def _with_task_error(finding: Finding, errors: dict[str, str]) -> Finding:
     if finding.problem != NO_TASK:
         return finding
     error = errors.get(finding.node) or errors.get("")  # the latter if no node was suitable

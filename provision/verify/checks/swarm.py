@@ -46,21 +46,25 @@ def active(view: ClusterView) -> Iterator[Finding]:
         swarm = swarm_of(view, node)
         state = swarm.get("LocalNodeState")
         if state != "active":
-            problem, hint = _STATES.get(state, (f"is in the swarm state '{state}'", _BOOTSTRAP))
+            problem, hint = _STATES.get(
+                state, (f"is in the swarm state '{state}'", _BOOTSTRAP_HINT)
+            )
             reason = "" if state == "locked" else str(swarm.get("Error") or "")
             yield Finding(node.name, problem, reason, hint)
         elif bool(swarm.get("ControlAvailable")) != (node.swarm == "manager"):
             other = "worker" if node.swarm == "manager" else "manager"
-            yield Finding(node.name, f"is a {other} instead of a {node.swarm}", hint=_BOOTSTRAP)
+            yield Finding(
+                node.name, f"is a {other} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT
+            )
         elif swarm.get("Error"):
             raise NoAnswer.for_action("use the swarm", node, str(swarm["Error"]))
 
     yield from view.for_each(view.nodes, ask)
 
 
-_BOOTSTRAP = "run `provision bootstrap swarm`"
+_BOOTSTRAP_HINT = "run `provision bootstrap swarm`"
 _STATES: dict[str | None, tuple[str, str]] = {
-    "inactive": ("is not in the swarm", _BOOTSTRAP),
+    "inactive": ("is not in the swarm", _BOOTSTRAP_HINT),
     "pending": ("is still joining the swarm", "check whether it reaches port 2377 of the managers"),
     "locked": ("is locked and cannot join the swarm", "run `provision swarm unlock`"),
 }
@@ -91,7 +95,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     listed = {row["ID"]: row for row in _nodes(view, answering_manager(view))}
     for name, node_id in node_ids.items():
         if node_id not in listed:
-            unknown = "is unknown to the swarm's managers", _BOOTSTRAP
+            unknown = "is unknown to the swarm's managers", _BOOTSTRAP_HINT
             problem, hint = _STATES.get(states[name], unknown)
             yield Finding(name, problem, hint=hint)
     misnamed = {name: host_name for name, host_name in host_names.items() if name != host_name}
@@ -101,7 +105,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     entries = Counter(row["Description"]["Hostname"] for row in listed.values())
     for host_name, count in entries.items():
         if count > 1 and host_name not in misnamed.values():
-            hint = f"{_BOOTSTRAP} to remove entries of lost nodes"
+            hint = f"{_BOOTSTRAP_HINT} to remove entries of lost nodes"
             yield Finding(host_name, f"has {count} entries in the swarm", hint=hint)
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
@@ -121,7 +125,7 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
             if node.name in rows:
                 yield from _node_findings(node, rows[node.name])
             else:
-                yield Finding(node.name, "is not in the swarm", hint=_BOOTSTRAP)
+                yield Finding(node.name, "is not in the swarm", hint=_BOOTSTRAP_HINT)
         leaders = [name for name, row in rows.items() if _manager_status(row).get("Leader")]
         if len(leaders) != 1:
             number = "several swarm leaders" if leaders else "no swarm leader"
@@ -148,7 +152,7 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
         yield Finding(node.name, problem, hint=_AVAILABILITY)
     role = row["Spec"]["Role"]
     if role != node.swarm:
-        yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP)
+        yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT)
     elif node.swarm == "manager" and _manager_status(row).get("Reachability") != "reachable":
         yield Finding(node.name, "is not reachable as a manager")
 
@@ -193,7 +197,7 @@ def network(view: ClusterView) -> Iterator[Finding]:
     overlays = {row["Name"]: row for row in listed if row["Driver"] == "overlay"}
     if not overlays.get(SERVICES, {}).get("Attachable"):
         reason = "it is not attachable" if SERVICES in overlays else "it does not exist"
-        yield Finding(CLUSTER, f"cannot use the network '{SERVICES}'", reason, _BOOTSTRAP)
+        yield Finding(CLUSTER, f"cannot use the network '{SERVICES}'", reason, _BOOTSTRAP_HINT)
     for name, row in overlays.items():
         for config in row["IPAM"]["Config"] or ():
             subnet = ipaddress.ip_network(config["Subnet"])

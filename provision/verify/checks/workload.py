@@ -46,7 +46,7 @@ class Workload:
         template: dict[str, Any] = {
             "ContainerSpec": {
                 "Image": IMAGE,
-                "Args": ["sh", "-c", SERVE],
+                "Args": ["sh", "-c", SERVER_SCRIPT],
                 "Hostname": "{{.Node.Hostname}}",
                 "StopGracePeriod": 10**9,
             },
@@ -136,7 +136,7 @@ class Workload:
         """
         action = "run a command in a container"
         command = {
-            "Cmd": ["sh", "-c", _ASK_ALL, "sh", self.name, str(expected)],
+            "Cmd": ["sh", "-c", _CLIENT_SCRIPT, "sh", self.name, str(expected)],
             "AttachStdout": True,
             "Tty": True,
         }
@@ -153,8 +153,10 @@ class Workload:
             lines = view.http(node, start, action=action).splitlines()
         except NoAnswer as error:
             return [], error.finding.reason
-        names = [line.removeprefix(_REACHED) for line in lines if line.startswith(_REACHED)]
-        errors = [line for line in lines if line.strip() and not line.startswith(_REACHED)]
+        names = [
+            line.removeprefix(_REACHED_PREFIX) for line in lines if line.startswith(_REACHED_PREFIX)
+        ]
+        errors = [line for line in lines if line.strip() and not line.startswith(_REACHED_PREFIX)]
         return names, errors[-1] if errors else ""
 
 
@@ -172,12 +174,12 @@ def _remove(view: ClusterView, manager: Node, service: str) -> None:
         return
 
 
-SERVE = "hostname > /tmp/index.html; exec busybox httpd -f -p 8080 -h /tmp"
+SERVER_SCRIPT = "hostname > /tmp/index.html; exec busybox httpd -f -p 8080 -h /tmp"
 
-_REACHED = "reached "
+_REACHED_PREFIX = "reached "
 
 # A new task's name is known on other nodes after some 100 ms.
-_ASK_ALL = """
+_CLIENT_SCRIPT = """
 ask_all() {
   addresses=$(nslookup "tasks.$1" 127.0.0.11 | awk '/^Name:/ {on=1} on && /^Address/ {print $NF}')
   for address in $addresses; do

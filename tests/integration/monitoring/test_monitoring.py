@@ -76,7 +76,7 @@ def query(lab: CommandLine, expression: str) -> list[dict[str, Any]]:
 
 def test_missing_kernel_features_cause_a_single_warning(lab: CommandLine) -> None:
     up, bootstrap = ((lab.folder / f"{command}.log").read_text() for command in ("up", "bootstrap"))
-    warnings = int(bool(kernel.lacking()))
+    warnings = int(bool(kernel.missing_features()))
     assert up.count("warning: the kernel of the nodes does not support ") == warnings
     assert "does not support" not in bootstrap
     assert lab.run("doctor", expect=None).stdout.count("does not support ") == warnings

@@ -10,7 +10,7 @@ import pytest
 
 from provision.transport.pool import SessionPool
 from provision.verify import nodes
-from provision.verify.checks.base import REFUSED, HttpRequest
+from provision.verify.checks.base import CONNECTION_REFUSED, HttpRequest
 from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 pytestmark = pytest.mark.node
@@ -54,4 +54,8 @@ def test_a_command_that_never_ends_does_not_block_a_check(
 def test_a_service_that_does_not_run_refuses_requests(node: Any, access: AgentNodes) -> None:
     for socket in (None, "/run/nothing.sock"):
         response = access.request(node.name, HttpRequest("http://127.0.0.1:1/", socket=socket))
-        assert (response.status, response.error, response.unreachable) == (0, REFUSED, False)
+        assert (response.status, response.error, response.unreachable) == (
+            0,
+            CONNECTION_REFUSED,
+            False,
+        )

@@ -162,19 +162,19 @@ OWN_NAMES_LEFT = {"caps", "distribution", "platform", "ssh_pub_keys", "user"}
     ],
 )
 def test_gather_subset_selects_collectors(words: list[str], expected: set[str]) -> None:
-    assert subsets.chosen(words) == expected
+    assert subsets.select_collectors(words) == expected
 
 
 @pytest.mark.parametrize(
     ("size", "expected"), [(0, "0.00 Bytes"), (2048, "2.00 KB"), (256 << 30, "256.00 GB")]
 )
 def test_sizes_are_formatted_with_units(size: int, expected: str) -> None:
-    assert storage.human(size) == expected
+    assert storage.format_size(size) == expected
 
 
 def test_an_unknown_subset_is_refused() -> None:
     with pytest.raises(ModuleFailed, match="Bad subset 'hardwear'"):
-        subsets.chosen(["hardwear"])
+        subsets.select_collectors(["hardwear"])
 
 
 def test_filters_match_with_and_without_the_prefix() -> None:

@@ -23,7 +23,7 @@ def install(final: Path) -> None:
 
 
 def intact(final: Path) -> bool:
-    return loader.intact(str(final), payload().checksum)
+    return loader.is_intact(str(final), payload().checksum)
 
 
 def test_the_installed_agent_is_complete_and_private(final: Path) -> None:
@@ -71,7 +71,7 @@ def test_several_agents_can_install_at_the_same_time(final: Path) -> None:
 
 
 def test_old_payloads_are_removed_unless_they_are_in_use(final: Path) -> None:
-    long_ago = time.time() - 2 * loader.IN_USE
+    long_ago = time.time() - 2 * loader.IN_USE_SECONDS
     for number in range(6):
         old = final.parent / f"agent-old{number}"
         old.mkdir()

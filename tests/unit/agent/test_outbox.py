@@ -28,7 +28,7 @@ def closed() -> threading.Event:
 @pytest.fixture
 def long_hold(monkeypatch: pytest.MonkeyPatch) -> None:
     """Waiting frames are not sent because of the time that has passed."""
-    monkeypatch.setattr(main, "HOLD", 60.0)
+    monkeypatch.setattr(main, "FLUSH_DELAY", 60.0)
 
 
 @pytest.mark.usefixtures("long_hold")
@@ -51,8 +51,8 @@ def test_large_frames_are_sent_immediately_and_in_order(
 ) -> None:
     box = Outbox(pipe[1], closed.set)
     box.send(b"before", more=True)
-    box.send(bytes(main.FULL), more=True)
-    assert os.read(pipe[0], 2 * main.FULL) == b"before" + bytes(main.FULL)
+    box.send(bytes(main.FLUSH_SIZE), more=True)
+    assert os.read(pipe[0], 2 * main.FLUSH_SIZE) == b"before" + bytes(main.FLUSH_SIZE)
 
 
 def test_waiting_frames_are_sent_after_a_short_time(

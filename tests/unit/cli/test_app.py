@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cli.app import run, wrapped
+from provision.cli.app import run, wrap_lines
 from provision.cli.variables import parse_extra_vars
 from provision.errors import DataError, UsageError
 
@@ -89,7 +89,7 @@ def test_hints_name_the_cluster_that_was_asked_for(capsys: pytest.CaptureFixture
 
 def test_long_errors_are_wrapped_but_commands_stay_on_one_line() -> None:
     text = "error: one two three\nhint: run `provision up --nodes 3` again\n    5 | - hosts: every"
-    assert wrapped(text, 20).splitlines() == [
+    assert wrap_lines(text, 20).splitlines() == [
         "error: one two three",
         "hint: run",
         "`provision up --nodes 3`",

@@ -14,13 +14,13 @@ from provision.cli.app import run
 from provision.cli.shape_options import shape_from
 from provision.cluster.cluster import declared_shape
 from provision.cluster.project_file import FILE, SCHEMA, ProjectFile, read_project_file
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.static_cluster import static_cluster
 
 OPTIONS = ("servers", "node_releases", *(field.name for field in dataclasses.fields(Shape)))
-SERVER = Named("web", FIRST_NAMED, "static", options={"address": "192.0.2.1", "port": "2222"})
+SERVER = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1", "port": "2222"})
 IMPORTED = tuple(Named(f"lab-node-{n}", n, "static") for n in (1, 2, 4))
 
 
@@ -85,7 +85,9 @@ def test_up_changes_nothing_with_the_file_of_an_existing_cluster(
 def test_machines_that_the_file_cannot_describe_are_named(
     project: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    database = Named("db", FIRST_NAMED + 1, "static", options={"address": "192.0.2.2", "key": "/k"})
+    database = Named(
+        "db", FIRST_NAMED_INDEX + 1, "static", options={"address": "192.0.2.2", "key": "/k"}
+    )
     create(project, Shape(nodes=0, managers=1, named=(SERVER, database)))
     assert run(["init", "lab"]) == 0
     assert read_project_file(project).servers == ("root@192.0.2.1:2222",)

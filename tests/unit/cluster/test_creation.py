@@ -17,7 +17,7 @@ from provision.cluster.machine import lifecycle
 from provision.cluster.machine_lookup import find
 from provision.cluster.operation import Operation
 from provision.cluster.plan import compare
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.up import Work, create_machines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (
@@ -124,7 +124,7 @@ class MachinesInStates(StaticDriver):
 
 
 def test_up_tells_new_machines_from_those_that_it_only_started(tmp_path: Path) -> None:
-    server = Named("web", FIRST_NAMED, "static", options={"address": "192.0.2.1"})
+    server = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1"})
     shape = Shape(nodes=3, named=(server,))
     states = {"lab-node-1": MachineState.RUNNING, "lab-node-2": MachineState.STOPPED}
     cluster = static_cluster(tmp_path, {}, shape)

@@ -14,7 +14,7 @@ from provision.cluster import servers
 from provision.cluster.machine import shell_env, transfer
 from provision.cluster.machine.engine_options import engine_variables
 from provision.cluster.machine.view import STATES, aligned, render
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
@@ -124,7 +124,7 @@ def test_servers_of_an_inventory(tmp_path: Path) -> None:
     file = tmp_path / "hosts.ini"
     file.write_text("web-1 ansible_host=10.0.0.1 ansible_user=ops\ndb-1 ansible_port=2222\n")
     web, database = servers.read_servers([str(file)])
-    assert (web.name, web.index, web.driver) == ("web-1", FIRST_NAMED, "static")
+    assert (web.name, web.index, web.driver) == ("web-1", FIRST_NAMED_INDEX, "static")
     assert web.options == {"address": "10.0.0.1", "user": "ops"}
     assert database.options == {"address": "db-1", "port": "2222"}
 
@@ -145,20 +145,20 @@ def test_servers_of_a_yaml_inventory_can_be_saved(tmp_path: Path) -> None:
 
 
 def test_named_machines_come_after_counted_ones_and_share_roles() -> None:
-    named = (Named("b", FIRST_NAMED, "docker"), Named("a", FIRST_NAMED + 1, "static"))
+    named = (Named("b", FIRST_NAMED_INDEX, "docker"), Named("a", FIRST_NAMED_INDEX + 1, "static"))
     shape = Shape.declare({"named": named})
     assert (shape.nodes, shape.managers, shape.total) == (0, 1, 2)
     specs = shape.specs("lab")
     assert [spec.name for spec in specs] == ["b", "a"]
     assert [shape.node(spec, "x").swarm for spec in specs] == ["manager", "worker"]
-    larger = Shape.declare({"named": (Named("c", FIRST_NAMED, "static"),)}, shape)
-    assert [(entry.name, entry.index - FIRST_NAMED) for entry in larger.named] == [
+    larger = Shape.declare({"named": (Named("c", FIRST_NAMED_INDEX, "static"),)}, shape)
+    assert [(entry.name, entry.index - FIRST_NAMED_INDEX) for entry in larger.named] == [
         ("b", 0),
         ("a", 1),
         ("c", 2),
     ]
     with pytest.raises(UsageError, match="cannot have 101 other nodes"):
-        Shape(nodes=FIRST_NAMED, named=named)
+        Shape(nodes=FIRST_NAMED_INDEX, named=named)
 
 
 def test_states_have_the_names_of_docker_machine() -> None:

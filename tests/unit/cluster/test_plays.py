@@ -39,7 +39,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 def cluster_of(inventory: Path) -> Any:
-    store = SimpleNamespace(inventory=inventory, owed_handlers=inventory.with_name("owed"))
+    store = SimpleNamespace(inventory=inventory, pending_handlers=inventory.with_name("owed"))
     return SimpleNamespace(
         store=store, variables={}, inventory=lambda: load_inventory([str(inventory)])
     )
@@ -60,7 +60,7 @@ def test_the_error_names_the_failed_task_and_its_message(tmp_path: Path, cluster
 def test_shipped_playbooks_give_every_task_a_timeout(
     tmp_path: Path, cluster: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(plays, "LONGEST_TASK", 0.5)
+    monkeypatch.setattr(plays, "TASK_TIMEOUT", 0.5)
     (tmp_path / "work.yml").write_text(
         "- hosts: one\n  gather_facts: false\n  tasks: [{command: sleep 60}]\n"
     )

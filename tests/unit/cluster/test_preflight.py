@@ -100,15 +100,15 @@ def write(root: Path, name: str, text: str) -> None:
 
 
 def test_a_kernel_with_unknown_features_causes_no_warning(tmp_path: Path) -> None:
-    assert kernel.lacking(str(tmp_path), "6.1") == []
+    assert kernel.missing_features(str(tmp_path), "6.1") == []
     write(tmp_path, "lib/modules/6.1/modules.dep", "kernel/net/ip_vs.ko:\n")
-    names = {feature.name for feature in kernel.lacking(str(tmp_path), "6.1")}
+    names = {feature.name for feature in kernel.missing_features(str(tmp_path), "6.1")}
     assert "ESP" in names and "IPVS" not in names
 
 
 def test_a_module_that_a_container_cannot_see_is_not_lacking(tmp_path: Path) -> None:
     write(tmp_path, "proc/config.gz", "CONFIG_IP_VS=m\n# CONFIG_INET_ESP is not set\n")
-    names = {feature.name for feature in kernel.lacking(str(tmp_path), "6.1")}
+    names = {feature.name for feature in kernel.missing_features(str(tmp_path), "6.1")}
     assert "ESP" in names and "IPVS" not in names
 
 
@@ -116,7 +116,7 @@ def test_a_module_that_a_container_cannot_see_is_not_lacking(tmp_path: Path) -> 
 def test_networks_and_services_have_hints_about_missing_features(
     monkeypatch: pytest.MonkeyPatch, has: bool
 ) -> None:
-    monkeypatch.setattr(kernel, "lacking", lambda: [] if has else list(kernel.FEATURES))
+    monkeypatch.setattr(kernel, "missing_features", lambda: [] if has else list(kernel.FEATURES))
     ports = [{"PublishedPort": 80, "PublishMode": "host"}, {"PublishedPort": 81}]
     hints = [
         *kernel.network_hints("overlay", {"encrypted": ""}),

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from provision.cluster.releases import declare, with_release
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.machines.vagrant.shape import box_of
 
@@ -129,7 +129,7 @@ def test_the_first_nodes_are_managers() -> None:
     assert [node.consul for node in nodes] == ["server"] * 3 + ["client"]
 
 
-SERVER = Named("web", FIRST_NAMED, "static")
+SERVER = Named("web", FIRST_NAMED_INDEX, "static")
 
 
 def declared(settings: dict[str, Any], before: Shape | None = None) -> Shape:

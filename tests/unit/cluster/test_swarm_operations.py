@@ -28,8 +28,8 @@ from provision.cluster.swarm.upgrade import PackageChange, Step, _explain_errors
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import (
-    LATE,
-    REFUSED,
+    CONNECTION_REFUSED,
+    TIMED_OUT,
     Answer,
     ClusterView,
     Finding,
@@ -208,13 +208,13 @@ def test_unlocking_waits_until_the_leader_can_reach_the_manager() -> None:
     [
         (response(""), []),
         # The Engine refuses a wrong key at once. With the right one, it waits for a quorum.
-        (HttpResponse(0, error=LATE), []),
+        (HttpResponse(0, error=TIMED_OUT), []),
         (response({"message": "swarm is not locked"}, 409), []),  # Somebody else has unlocked it.
         (
             response({"message": "could not be unlocked: invalid key"}, 400),
             ["does not accept the saved unlock keys"],
         ),
-        (HttpResponse(0, error=REFUSED), ["cannot unlock itself"]),
+        (HttpResponse(0, error=CONNECTION_REFUSED), ["cannot unlock itself"]),
     ],
 )
 def test_an_engine_that_waits_for_a_quorum_has_accepted_the_key(

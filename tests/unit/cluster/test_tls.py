@@ -13,8 +13,8 @@ import pytest
 
 from provision.cluster import certificates, tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.grants import SPARES
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.grants import SPARE_AUTHORITIES
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
@@ -22,7 +22,7 @@ from tests.unit.cluster.static_cluster import static_cluster
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    named = Named("web-1", FIRST_NAMED, "static", tls_sans=("web.example",))
+    named = Named("web-1", FIRST_NAMED_INDEX, "static", tls_sans=("web.example",))
     endpoints = {
         "lab-node-1": Endpoint("10.0.0.1", "root", cluster_address="10.0.0.1"),
         "web-1": Endpoint("127.0.0.1", "vagrant", 2222, cluster_address="10.0.0.9"),
@@ -88,7 +88,7 @@ def test_certificates_are_created_once_and_are_private(cluster: Cluster) -> None
     assert issued == tls.Issued(True, True, ["lab-node-1", "web-1"])
     files = tls.TlsFiles.of(cluster.store)
     paths = list(files.directory.rglob("*.pem"))
-    assert len(paths) == 8 + 1 + 2 * SPARES
+    assert len(paths) == 8 + 1 + 2 * SPARE_AUTHORITIES
     assert all(path.stat().st_mode & 0o077 == 0 for path in paths)
     before = {path: path.read_text() for path in paths}
     assert tls.ensure(cluster) == tls.Issued(False, False, [])
@@ -119,7 +119,7 @@ def test_expired_certificates_are_reported(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(certificates, "LEAF_DAYS", -3)
-    monkeypatch.setattr(certificates, "_BACKDATED", timedelta(days=9))
+    monkeypatch.setattr(certificates, "_CLOCK_SKEW_MARGIN", timedelta(days=9))
     tls.ensure(cluster)
     with pytest.raises(UsageError, match="the client expired 3 days ago"):
         tls.client_files(cluster, "web-1")

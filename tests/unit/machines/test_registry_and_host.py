@@ -16,7 +16,7 @@ from docker.errors import APIError
 from provision.agent import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import host, registry
-from provision.machines.docker.engine import Engine, docker_errors, start_hint, unfit
+from provision.machines.docker.engine import Engine, docker_errors, start_hint, unsupported_reason
 
 from .fake_vagrant import Fakes
 
@@ -123,7 +123,7 @@ def test_a_remote_engine_that_does_not_answer(monkeypatch: pytest.MonkeyPatch) -
     ],
 )
 def test_podman_and_engines_without_cgroups_are_refused(info: dict[str, Any], reason: str) -> None:
-    problem = unfit(info)
+    problem = unsupported_reason(info)
     assert (problem or "").startswith(reason)
     assert bool(problem) is bool(reason)
 
@@ -192,7 +192,7 @@ def write(root: Path, name: str, content: str) -> None:
 )
 def test_kernel_features(tmp_path: Path, file: str, content: str, expected: bool) -> None:
     write(tmp_path, file, content)
-    assert kernel.has(IPVS, str(tmp_path), "6.1") == expected
+    assert kernel.has_feature(IPVS, str(tmp_path), "6.1") == expected
 
 
 def test_error_of_a_stopped_engine(tmp_path: Path) -> None:

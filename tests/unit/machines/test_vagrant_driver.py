@@ -73,7 +73,7 @@ def sshd(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
 
         threading.Thread(target=greet, daemon=True).start()
         monkeypatch.setattr(vagrant_module, "_SSH_TIMEOUT", 0)
-        monkeypatch.setattr(vagrant_module, "NEW_MACHINE", 0.2)
+        monkeypatch.setattr(vagrant_module, "NEW_MACHINE_TIMEOUT", 0.2)
         yield server.getsockname()[1]
         server.shutdown(socket.SHUT_RDWR)
 

@@ -10,8 +10,8 @@ import pytest
 
 from provision.errors import DataError, PlaybookError
 from provision.inventory import Vault
-from provision.runner.actions.copy import WINDOW
-from provision.runner.files.contents import INLINE
+from provision.runner.actions.copy import MAX_PENDING_CALLS
+from provision.runner.files.contents import MAX_INLINE_SIZE
 from tests.unit.runner.harness import Project
 
 
@@ -37,10 +37,13 @@ def test_copy_prefers_files_of_the_role(project: Project, tmp_path: Path) -> Non
 
 def test_large_content_is_only_sent_if_the_node_needs_it(project: Project, tmp_path: Path) -> None:
     big = tmp_path / "big"
-    big.write_bytes(b"x" * (INLINE + 1))
+    big.write_bytes(b"x" * (MAX_INLINE_SIZE + 1))
     tasks = f"- copy: {{src: {big}, dest: {tmp_path}/out}}"
     first = project.tasks(tasks, hosts="a")
-    assert [len(request.blob) for _, _, request in first.sessions.requests] == [0, INLINE + 1]
+    assert [len(request.blob) for _, _, request in first.sessions.requests] == [
+        0,
+        MAX_INLINE_SIZE + 1,
+    ]
     second = project.tasks(tasks, hosts="a")
     assert [len(request.blob) for _, _, request in second.sessions.requests] == [0]
     assert (tmp_path / "out").read_bytes() == big.read_bytes()
@@ -77,7 +80,7 @@ def test_copy_copies_folders_with_and_without_their_name(project: Project, tmp_p
 
 
 def test_small_files_of_a_folder_are_sent_together(project: Project, tmp_path: Path) -> None:
-    big = "b" * (INLINE + 1)
+    big = "b" * (MAX_INLINE_SIZE + 1)
     for name, content in {"a": "1", "b": "", "c": big, "d/e": "5", "d/f": "6"}.items():
         project.write(f"files/tree/{name}", content)
     copy = f"- copy: {{src: tree/, dest: {tmp_path}/out/, mode: preserve}}"
@@ -117,12 +120,12 @@ def test_copy_names_the_file_of_a_folder_that_cannot_be_written(
 
 
 def test_copy_keeps_the_order_of_folders_and_links(project: Project, tmp_path: Path) -> None:
-    for number in range(3 * WINDOW):
+    for number in range(3 * MAX_PENDING_CALLS):
         project.write(f"files/tree/d{number}/f", str(number))
     (project.folder / "files/tree/d0/link").symlink_to("f")
     copy = f"- copy: {{src: tree/, dest: {tmp_path}/out/, local_follow: false}}"
     assert project.tasks(copy, hosts="a").recap["a"].changed == 1
-    for number in range(3 * WINDOW):
+    for number in range(3 * MAX_PENDING_CALLS):
         assert (tmp_path / f"out/d{number}/f").read_text() == str(number)
     assert (tmp_path / "out/d0/link").readlink() == Path("f")
     assert project.tasks(copy, hosts="a").recap["a"].changed == 0

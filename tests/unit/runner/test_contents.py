@@ -12,7 +12,7 @@ import pytest
 
 from provision.errors import TaskFailed
 from provision.runner.files import contents
-from provision.runner.files.contents import INLINE, LARGE, Contents
+from provision.runner.files.contents import MAX_INLINE_SIZE, MIN_SHARED_SIZE, Contents
 from provision.transport.session import Request
 from provision.transport.target import Target
 from tests.unit.runner.harness import Project
@@ -40,7 +40,7 @@ def reading(monkeypatch: pytest.MonkeyPatch) -> Reading:
 @pytest.fixture
 def large(tmp_path: Path) -> Path:
     path = tmp_path / "large"
-    path.write_bytes(bytes(LARGE))
+    path.write_bytes(bytes(MIN_SHARED_SIZE))
     return path
 
 
@@ -48,7 +48,7 @@ def test_a_large_file_in_use_is_read_once(large: Path, reading: Reading) -> None
     cache = Contents(None)
     first = cache.get(large, True, None)
     assert cache.get(large, True, None) is first
-    assert first.sha1 == hashlib.sha1(bytes(LARGE)).hexdigest()
+    assert first.sha1 == hashlib.sha1(bytes(MIN_SHARED_SIZE)).hexdigest()
     assert cache.get(large, False, None) is not first
     assert reading.times == 2
 
@@ -56,10 +56,10 @@ def test_a_large_file_in_use_is_read_once(large: Path, reading: Reading) -> None
 def test_a_changed_file_is_read_again(large: Path) -> None:
     cache = Contents(None)
     first = cache.get(large, True, None)
-    large.write_bytes(b"x" * LARGE)
+    large.write_bytes(b"x" * MIN_SHARED_SIZE)
     os.utime(large, ns=(1, 1))
-    assert cache.get(large, True, None).data == b"x" * LARGE
-    assert first.data == bytes(LARGE)
+    assert cache.get(large, True, None).data == b"x" * MIN_SHARED_SIZE
+    assert first.data == bytes(MIN_SHARED_SIZE)
 
 
 def test_unused_contents_are_released(large: Path, reading: Reading) -> None:
@@ -77,8 +77,8 @@ def test_unreadable_files_are_reported(tmp_path: Path) -> None:
 def test_hosts_share_the_content_in_memory(
     project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(contents, "LARGE", 1)
-    (tmp_path / "large").write_bytes(b"x" * (INLINE + 1))
+    monkeypatch.setattr(contents, "MIN_SHARED_SIZE", 1)
+    (tmp_path / "large").write_bytes(b"x" * (MAX_INLINE_SIZE + 1))
     both_asked = threading.Barrier(2)
 
     def wait(target: Target, request: Request) -> None:
@@ -92,11 +92,11 @@ def test_hosts_share_the_content_in_memory(
     assert len(sent) == 2
     assert sent[0] is sent[1]
     for host in ("h1", "h2"):
-        assert (tmp_path / host).read_bytes() == b"x" * (INLINE + 1)
+        assert (tmp_path / host).read_bytes() == b"x" * (MAX_INLINE_SIZE + 1)
 
 
 def test_the_controller_adds_a_missing_md5(project: Project, tmp_path: Path) -> None:
-    content = b"x" * (INLINE + 1)
+    content = b"x" * (MAX_INLINE_SIZE + 1)
     (tmp_path / "large").write_bytes(content)
     given: list[dict[str, Any]] = [{"need_content": True}, {"changed": True}]
     sessions = LocalSessions(hook=lambda target, request: given.pop(0))

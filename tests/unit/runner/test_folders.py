@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.runner.files.contents import INLINE, Content
-from provision.runner.files.folders import BATCH, Batches, Part, Tree
+from provision.runner.files.contents import MAX_INLINE_SIZE, Content
+from provision.runner.files.folders import BATCH_SIZE, Batches, Part, Tree
 
 
 class Reading:
@@ -37,14 +37,14 @@ def steps(tree: Tree) -> list[str | list[str]]:
 
 
 def test_consecutive_small_files_are_combined(folder: Path) -> None:
-    (folder / "big").write_bytes(bytes(INLINE + 1))
+    (folder / "big").write_bytes(bytes(MAX_INLINE_SIZE + 1))
     assert steps(Tree(str(folder), False)) == ["", ["a", "b"], "big", "sub", ["sub/c"]]
 
 
 def test_combined_files_have_a_maximum_size(tmp_path: Path) -> None:
-    count = BATCH // INLINE + 1
+    count = BATCH_SIZE // MAX_INLINE_SIZE + 1
     for number in range(count):
-        (tmp_path / str(number)).write_bytes(bytes(INLINE))
+        (tmp_path / str(number)).write_bytes(bytes(MAX_INLINE_SIZE))
     assert [len(step) for step in Tree(str(tmp_path), False).steps[1:]] == [count - 1, 1]
 
 

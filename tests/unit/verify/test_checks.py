@@ -11,8 +11,8 @@ import pytest
 from provision.verify.checks import consul, consul_security, swarm
 from provision.verify.checks.base import (
     CLUSTER,
+    CONNECTION_REFUSED,
     NO_CONSUL_LEADER,
-    REFUSED,
     UNREACHABLE,
     Answer,
     Check,
@@ -68,14 +68,14 @@ class Api(FakeNodes):
     def _answer(self, node: str, printed: str) -> Answer:
         if node in self.unreachable:
             return Answer(UNREACHABLE, "", "no answer")
-        return Answer(1, "", REFUSED) if node in self.silent else Answer(0, printed, "")
+        return Answer(1, "", CONNECTION_REFUSED) if node in self.silent else Answer(0, printed, "")
 
     def request(self, node: str, request: HttpRequest) -> HttpResponse:
         self.requests.append((node, request))
         if node in self.unreachable:
             return HttpResponse(0, error="no answer", unreachable=True)
         if node in self.silent:
-            return HttpResponse(0, error=REFUSED)
+            return HttpResponse(0, error=CONNECTION_REFUSED)
         path, token = path_of(request), request.headers.get("X-Consul-Token")
         if path == "/v1/kv/provision/probe/anonymous":
             return response("", self._body(node, f"anonymous {request.method}"))

@@ -5,7 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from provision.verify.checks import monitoring
-from provision.verify.checks.base import REFUSED, ClusterView, HttpRequest, HttpResponse, Node
+from provision.verify.checks.base import (
+    CONNECTION_REFUSED,
+    ClusterView,
+    HttpRequest,
+    HttpResponse,
+    Node,
+)
 from tests.unit.fake_nodes import FakeNodes, response
 
 NODES = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
@@ -56,7 +62,7 @@ def test_each_node_has_to_give_all_its_metrics() -> None:
 def test_a_prometheus_that_is_silent_is_a_finding() -> None:
     findings = monitoring.targets(NODES[1]).findings(VIEW)
     assert [finding.node for finding in findings] == ["n2"]
-    assert findings[0].reason == REFUSED
+    assert findings[0].reason == CONNECTION_REFUSED
 
 
 def test_alerts_that_fire_come_first() -> None:

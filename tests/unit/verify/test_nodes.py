@@ -12,7 +12,7 @@ import pytest
 from provision.errors import Unreachable
 from provision.transport.session import Reply, Request
 from provision.transport.target import Target
-from provision.verify.checks.base import LATE, REFUSED, Answer, HttpRequest
+from provision.verify.checks.base import CONNECTION_REFUSED, TIMED_OUT, Answer, HttpRequest
 from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 
@@ -63,8 +63,8 @@ def test_other_nodes_are_not_affected_by_an_unreachable_one() -> None:
 @pytest.mark.parametrize(
     ("message", "error"),
     [
-        ("Request failed: <urlopen error [Errno 111] Connection refused>", REFUSED),
-        ("Request failed: no answer within 10 s", LATE),
+        ("Request failed: <urlopen error [Errno 111] Connection refused>", CONNECTION_REFUSED),
+        ("Request failed: no answer within 10 s", TIMED_OUT),
         ("Request failed: out of sockets", "out of sockets"),
     ],
 )

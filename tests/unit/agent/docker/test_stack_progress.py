@@ -59,7 +59,7 @@ def deploy(fake: FakeEngine) -> list[str]:
 def test_changes_are_shown_before_the_progress_of_tasks(
     fake: FakeEngine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(convergence, "STABLE", 0)
+    monkeypatch.setattr(convergence, "STABLE_SECONDS", 0)
     assert deploy(fake) == [
         "Created service st_web\n",
         "st_web: 0/1\n",

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent.docker.stack_specs import differences, other_mode, updated
+from provision.agent.docker.stack_specs import differences, other_mode, spec_for_update
 
 WANTED: dict[str, Any] = {
     "Name": "st_web",
@@ -84,7 +84,7 @@ def test_another_image_or_digest_is_a_difference():
 
 
 def test_an_update_keeps_the_counter_of_forced_updates():
-    assert updated(from_engine(), WANTED)["TaskTemplate"]["ForceUpdate"] == 3
+    assert spec_for_update(from_engine(), WANTED)["TaskTemplate"]["ForceUpdate"] == 3
     assert "ForceUpdate" not in WANTED["TaskTemplate"]
 
 

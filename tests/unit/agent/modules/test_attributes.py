@@ -50,7 +50,7 @@ def contexts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, bytes
     stored: dict[str, bytes] = {}
     enforce = tmp_path / "enforce"
     enforce.write_text("1")
-    monkeypatch.setattr(selinux, "ENABLED", str(enforce))
+    monkeypatch.setattr(selinux, "ENFORCE_FILE", str(enforce))
 
     def get(path: str, name: str, *, follow_symlinks: bool = True) -> bytes:
         assert name == "security.selinux"
@@ -96,7 +96,7 @@ def test_the_context_can_come_from_the_policy(
 def test_contexts_are_ignored_without_selinux(
     call: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(selinux, "ENABLED", str(tmp_path / "none"))
+    monkeypatch.setattr(selinux, "ENFORCE_FILE", str(tmp_path / "none"))
     result = call("file", path=str(tmp_path), setype="etc_t")
     assert not result["changed"] and "secontext" not in result
     assert not permissions.apply(str(tmp_path), {"setype": "etc_t"}, check=False).changed

@@ -106,7 +106,7 @@ def test_the_output_of_a_simulation_is_parsed() -> None:
         "Inst hello (2.10-3 Debian:12.5/stable [amd64])\n"
         "Inst tar [1.34] (1.35 Debian:12/stable [amd64]) []\nRemv tree [2.1.0-1]\nConf hello (x)\n"
     )
-    assert aptget.planned(out) == [
+    assert aptget.parse_simulation(out) == [
         ("Inst", "hello", None, "2.10-3"),
         ("Inst", "tar", "1.34", "1.35"),
         ("Remv", "tree", "2.1.0-1", None),

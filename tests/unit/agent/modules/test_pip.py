@@ -80,4 +80,4 @@ def test_invalid_arguments_are_refused(call: Any, args: dict[str, Any], error: s
 
 
 def test_names_with_commas_are_joined_again() -> None:
-    assert pip.recombined(["a>=1", "<2", "b", "c[x]", "!=3"]) == ["a>=1,<2", "b", "c[x],!=3"]
+    assert pip.join_specifiers(["a>=1", "<2", "b", "c[x]", "!=3"]) == ["a>=1,<2", "b", "c[x],!=3"]

@@ -9,7 +9,7 @@ import pytest
 
 from provision.cluster import consul_tls, tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.shape import FIRST_NAMED, Named, Shape
+from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.static_cluster import static_cluster
@@ -25,7 +25,9 @@ def make_cluster() -> Make:
 
     def make(workspace: Path) -> Cluster:
         store = ClusterStore(workspace, "lab")
-        named = Named("web-1", FIRST_NAMED, "static", options={"address": "192.0.2.9", "key": "/k"})
+        named = Named(
+            "web-1", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.9", "key": "/k"}
+        )
         endpoints = {
             f"lab-node-{n}": Endpoint(
                 address=f"10.0.0.{n}",

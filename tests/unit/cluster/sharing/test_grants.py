@@ -10,7 +10,7 @@ import yaml
 
 from provision.cluster import tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.grants import SPARES, Grants
+from provision.cluster.grants import SPARE_AUTHORITIES, Grants
 from provision.cluster.sharing import ssh_keys
 from provision.errors import UsageError
 
@@ -36,7 +36,7 @@ def test_a_grant_does_not_change_the_authorities_of_engines(
     cluster: Cluster, key_of_ann: Path
 ) -> None:
     before = accepted(cluster)
-    assert before.count("BEGIN CERTIFICATE") == 1 + SPARES
+    assert before.count("BEGIN CERTIFICATE") == 1 + SPARE_AUTHORITIES
     Grants(cluster.store).add("ann", ssh_keys.read_public_keys(key_of_ann))
     assert sorted(accepted(cluster).split("-----")) == sorted(before.split("-----"))
     assert people_with_access(cluster) == ["ann"]
@@ -65,7 +65,7 @@ def test_a_revocation_removes_one_authority(cluster: Cluster) -> None:
 
 def test_there_are_enough_authorities_for_all_people(cluster: Cluster) -> None:
     grants = Grants(cluster.store)
-    names = [f"p{n}" for n in range(SPARES + 2)]
+    names = [f"p{n}" for n in range(SPARE_AUTHORITIES + 2)]
     folders = [grants.add(name).folder for name in names]
     assert len({(folder / "ca.pem").read_text() for folder in folders}) == len(names)
     assert all((folder / "ca.pem").read_text() in accepted(cluster) for folder in folders)
