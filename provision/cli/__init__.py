@@ -1,4 +1,9 @@
-"""The ``provision`` command. Its modules read options, call functions and print results."""
+"""The ``provision`` command.
+
+``app`` lists the commands, and most of them have a module of the same name. These modules only read
+options, call functions of other packages, and print the results. The remaining modules contain
+shared options, settings and output.
+"""
 
 import sys
 

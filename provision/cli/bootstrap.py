@@ -1,4 +1,4 @@
-"""provision bootstrap"""
+"""provision bootstrap: form the Consul cluster and the Docker Swarm."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision completion"""
+"""provision completion: print the code that lets a shell complete commands and names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision deploy"""
+"""provision deploy: deploy and remove stacks, from Compose files or the shipped examples."""
 
 from __future__ import annotations
 

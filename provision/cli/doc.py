@@ -1,4 +1,4 @@
-"""provision doc"""
+"""provision doc: list the modules, or show the documentation of one."""
 
 from __future__ import annotations
 

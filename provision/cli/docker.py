@@ -1,4 +1,4 @@
-"""provision docker"""
+"""provision docker: run the real Docker client against a manager of the swarm."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision doctor"""
+"""provision doctor: check this machine's prerequisites, and print what is missing."""
 
 from __future__ import annotations
 

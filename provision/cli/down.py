@@ -1,4 +1,4 @@
-"""provision down"""
+"""provision down: remove a cluster and everything that was created for it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision drill"""
+"""provision drill: cause faults on a cluster, and print how long the recovery takes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision init"""
+"""provision init: write a provision.yaml, and optionally a playbook, inventory or CI file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""provision inventory, provision explain, and the option -i of other commands"""
+"""provision inventory and provision explain: show hosts, and where their variables are set.
+
+This module also provides the default for the option -i of other commands.
+"""
 
 from __future__ import annotations
 

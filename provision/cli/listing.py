@@ -1,4 +1,4 @@
-"""--list-hosts, --list-tasks and --list-tags, in the format of ansible-playbook."""
+"""Print the output of --list-hosts, --list-tasks and --list-tags as ansible-playbook does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision ls"""
+"""provision ls: list all clusters and their nodes."""
 
 from __future__ import annotations
 

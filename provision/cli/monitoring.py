@@ -1,4 +1,4 @@
-"""provision monitoring"""
+"""provision monitoring: install Prometheus, show its status, and open its web interface."""
 
 from __future__ import annotations
 

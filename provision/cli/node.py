@@ -1,4 +1,4 @@
-"""provision node"""
+"""provision node: list nodes, change their roles and availability, and remove or replace them."""
 
 from __future__ import annotations
 

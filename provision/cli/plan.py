@@ -1,4 +1,4 @@
-"""provision plan"""
+"""provision plan: show what `up` and `bootstrap` would change, without changing anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision play"""
+"""provision play: run playbooks, with the options of ansible-playbook."""
 
 from __future__ import annotations
 

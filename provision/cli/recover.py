@@ -1,4 +1,4 @@
-"""provision recover"""
+"""provision recover: recover Consul or the swarm from permanent loss of quorum."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision run"""
+"""provision run: run one module or command on hosts, as the `ansible` command does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision status"""
+"""provision status: show the nodes, the failed checks, and the commands that repair them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision swarm"""
+"""provision swarm: manage the swarm's tokens, certificates, autolock, upgrades and backups."""
 
 from __future__ import annotations
 

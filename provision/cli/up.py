@@ -1,4 +1,4 @@
-"""provision up"""
+"""provision up: create a cluster's machines, and install Docker and Consul on them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision use"""
+"""provision use: select the cluster for all following commands, or print the selected one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision verify"""
+"""provision verify: check that a cluster works, and print the results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision image: images for services (``services``) and images for nodes (``nodes``)"""
+"""provision image: manage the images of services (``services``) and of nodes (``nodes``)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision image ls, node, bake, rm, prune, box"""
+"""Build, list and remove images for nodes: provision image ls, node, bake, rm, prune and box."""
 
 from __future__ import annotations
 

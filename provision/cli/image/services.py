@@ -1,4 +1,4 @@
-"""provision image push, pack, registry"""
+"""Build and distribute images for services: provision image push, pack and registry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision machine ssh, scp, mount, env, config"""
+"""Connect to a machine or its Docker Engine: provision machine ssh, scp, mount, env and config."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""provision machine start, stop, restart, kill, rm, provision, regenerate-certs, upgrade"""
+"""Change existing machines.
+
+The commands are provision machine start, stop, restart, kill, rm, provision, regenerate-certs and
+upgrade.
+"""
 
 from __future__ import annotations
 

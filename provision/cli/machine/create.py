@@ -1,4 +1,4 @@
-"""provision machine create"""
+"""provision machine create: create one machine, with the options of docker-machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""provision machine ls, ip, url, active, status, inspect, version"""
+"""Describe machines: provision machine ls, ip, url, active, status, inspect and version."""
 
 from __future__ import annotations
 
