@@ -1,13 +1,19 @@
 ---
-# The tokens are derived from consul_acl_seed. Their descriptions name their purpose and seed, so the role
-# can find missing and unused tokens without reading a secret.
+# Create Consul's ACL policies and tokens. vars/main.yml lists them in consul_policies and consul_token_names.
+#
+# A token's secret is computed from consul_acl_seed and the token's name. Consul's tokens have no name field, so
+# the role recognizes them by their description: "provision: NAME (SEED ID)".
+#
+# Requests authenticate with consul_authority_token. This is the management token, except during a rotation of
+# the seed, when it is the management token of the old seed.
+
 - name: Wait until there is a leader
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
   register: consul_leader_answer
   until: consul_leader_answer.json | default('') | length > 0
-  retries: "{{ consul_wait | int * 5 }}"
+  retries: "{{ consul_wait | int * 5 }}"  # five attempts per second, for consul_wait seconds
   delay: "{{ 0.2 }}"  # a template, because ansible-lint takes only whole numbers
   run_once: true
 
@@ -22,41 +28,44 @@
         url: http://127.0.0.1:8500/v1/acl/token/self
         headers: {X-Consul-Token: "{{ consul_authority_token }}"}
         timeout: 10
-      register: consul_management
-      until: consul_management.status == 200
+      register: consul_current_token
+      until: consul_current_token.status == 200
       retries: "{{ consul_wait | int * 5 }}"
       delay: "{{ 0.2 }}"
 
-    - name: Describe the management token
+    # Consul creates this token from its configuration file, with a description that the role does not recognize.
+    - name: Set the description of the management token
       ansible.builtin.uri:
-        url: "http://127.0.0.1:8500/v1/acl/token/{{ consul_management.json.AccessorID }}"
+        url: "http://127.0.0.1:8500/v1/acl/token/{{ consul_current_token.json.AccessorID }}"
         method: PUT
         headers: {X-Consul-Token: "{{ consul_authority_token }}"}
         body_format: json
         body:
-          Description: "{{ consul_description }}"
+          Description: "{{ consul_token_description }}"
           Policies: [{ID: 00000000-0000-0000-0000-000000000001}]  # global-management
       vars:
-        consul_description: "provision: management ({{ consul_seed_id }})"
+        consul_token_description: "provision: management ({{ consul_seed_id }})"
       changed_when: true
       when:
-        - consul_authority_token == consul_management_token
-        - consul_management.json.Description != consul_description
+        - consul_authority_token == consul_management_token  # not during a rotation
+        - consul_current_token.json.Description != consul_token_description
 
-    - name: List the policies
+    - name: List the existing policies
       ansible.builtin.uri:
         url: http://127.0.0.1:8500/v1/acl/policies
         headers: {X-Consul-Token: "{{ consul_authority_token }}"}
         timeout: 10
       register: consul_policy_list
 
-    - name: List the tokens
+    - name: List the existing tokens
       ansible.builtin.uri:
         url: http://127.0.0.1:8500/v1/acl/tokens
         headers: {X-Consul-Token: "{{ consul_authority_token }}"}
         timeout: 10
       register: consul_token_list
 
+    # The list of policies omits their rules, so a checksum in the description shows whether they have changed.
+    # PUT /acl/policy creates a policy, and PUT /acl/policy/ID updates one.
     - name: Create or update the policies
       ansible.builtin.uri:
         url: "http://127.0.0.1:8500/v1/acl/policy{{ '/' ~ consul_old_policy.ID if consul_old_policy else '' }}"
@@ -77,6 +86,8 @@
       when: consul_old_policy.Description | default('') != consul_policy_description
       changed_when: true
 
+    # A token named "agent NODE" gets that node's identity, which lets the agent register its own node.
+    # Every other token gets one policy.
     - name: Create the missing tokens
       ansible.builtin.uri:
         url: http://127.0.0.1:8500/v1/acl/token
@@ -84,20 +95,24 @@
         headers: {X-Consul-Token: "{{ consul_authority_token }}"}
         body_format: json
         body:
-          Description: "provision: {{ item }} ({{ consul_seed_id }})"
+          Description: "{{ consul_token_description }}"
           SecretID: "{{ (consul_acl_seed ~ ' ' ~ item) | hash('sha256') | to_uuid }}"
-          Policies: >-
-            {{ [] if item is match('agent ')
-               else [{'Name': 'global-management' if item == 'management' else 'provision-' ~ item}] }}
-          NodeIdentities: >-
-            {{ [{'NodeName': item | regex_replace('^agent ', ''), 'Datacenter': consul_datacenter}]
-               if item is match('agent ') else [] }}
+          Policies: "{{ [] if item is match('agent ') else [consul_token_policy] }}"
+          NodeIdentities: "{{ [consul_node_identity] if item is match('agent ') else [] }}"
       loop: "{{ consul_token_names }}"
+      vars:
+        consul_token_description: "provision: {{ item }} ({{ consul_seed_id }})"
+        consul_token_policy:
+          Name: "{{ 'global-management' if item == 'management' else 'provision-' ~ item }}"
+        consul_node_identity:
+          NodeName: "{{ item | regex_replace('^agent ', '') }}"
+          Datacenter: "{{ consul_datacenter }}"
+      when: consul_token_description not in consul_token_list.json | map(attribute='Description')
       register: consul_created_tokens
-      when: "'provision: ' ~ item ~ ' (' ~ consul_seed_id ~ ')' not in consul_token_list.json | map(attribute='Description')"
       changed_when: true
 
-# A new server has already tried its token, and would try it again only after half a minute.
+# A new server starts before its token exists. It fails to register, and would retry only after half a minute.
+# Setting the token again makes it retry at once.
 - name: Let the servers use their new tokens
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/token/agent
@@ -112,6 +127,6 @@
   no_log: true
   when:
     - consul_is_server
-    - consul_authority_token == consul_management_token
-    - consul_stages | length == 1
+    - consul_authority_token == consul_management_token  # not during a rotation
+    - consul_stages | length == 1  # not while an existing cluster is migrated to TLS and ACLs
     - consul_created_tokens is changed
