@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import json
 import statistics
 from collections.abc import Callable, Iterable, Iterator
@@ -70,6 +71,15 @@ def rows(
             if recovered
             else "-"
         )
-        repairs = sorted({outcome.repair or "none needed" for outcome in recovered})
+        repairs = sorted({_count_repeats(outcome.repair) or "none needed" for outcome in recovered})
         lost = sum(outcome.lost for outcome in group)
         yield name, len(group), len(recovered), median, lost, ", ".join(repairs)
+
+
+def _count_repeats(repair: str) -> str:
+    """Replace consecutive runs of the same command with one entry and their number."""
+    entries = []
+    for command, runs in itertools.groupby(repair.split(", ")):
+        count = len(list(runs))
+        entries.append(command if count == 1 else f"{command} ({count} runs)")
+    return ", ".join(entries)
