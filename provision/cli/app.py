@@ -114,7 +114,7 @@ def run(arguments: list[str]) -> int:
         _show_error(*_explain_usage_error(error))
         return error.exit_code
     except ProvisionError as error:
-        message = options.addressed(error.render(ansible_layout=options.ansible_errors))
+        message = options.with_cluster(error.render(ansible_layout=options.ansible_errors))
         _show_error(message, label="[ERROR]:" if options.ansible_errors else "error:")
         if _wants_traceback(arguments):
             _show_traceback(error)

@@ -276,7 +276,7 @@ def _show_findings(ctx: click.Context, result: AccessChange, command: str) -> in
     """Show why a change is not complete, and return the exit code."""
     for finding in result.findings:
         click.echo(str(finding), err=True)
-    click.echo(f"hint: run `{settings(ctx).addressed(command)}` again to continue", err=True)
+    click.echo(f"hint: run `{settings(ctx).with_cluster(command)}` again to continue", err=True)
     return result.exit_code
 
 

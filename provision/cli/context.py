@@ -73,7 +73,7 @@ class Settings:
 
     @property
     def project(self) -> ProjectFile:
-        """Return the declaration in the current folder, if it declares the selected cluster.
+        """Return the current folder's provision.yaml, if it declares the selected cluster.
 
         Raises:
             DataError: the file is not valid.
@@ -94,7 +94,7 @@ class Settings:
 
         return self._project.name or selected_cluster() or DEFAULT_CLUSTER
 
-    def addressed(self, text: str) -> str:
+    def with_cluster(self, text: str) -> str:
         """Add --cluster to the ``provision`` commands in a text, if the user named a cluster."""
         if self.named in (None, DEFAULT_CLUSTER):
             return text

@@ -32,7 +32,7 @@ def command(ctx: click.Context, /, yes: bool) -> None:
     try:
         removed = down(settings(ctx).workspace, name, accept=partial(confirm, yes=yes), say=say)
     except NoSuchCluster as error:  # For example, a killed `down` may have removed it already.
-        click.echo(settings(ctx).addressed(error.render()), err=True)
+        click.echo(settings(ctx).with_cluster(error.render()), err=True)
         return
     if selected_cluster() == name:
         select_cluster(None)

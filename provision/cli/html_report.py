@@ -57,7 +57,7 @@ def _record_result(record: CommandRecord, common: Settings) -> Iterator[None]:
     except click.exceptions.Abort:
         raise
     except ProvisionError as error:
-        record.error, record.exit_code = common.addressed(error.render()), error.exit_code
+        record.error, record.exit_code = common.with_cluster(error.render()), error.exit_code
         raise
     except Exception as error:
         record.error, record.exit_code = f"{type(error).__name__}: {error}", 1

@@ -45,7 +45,7 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
 def steps(commands: Sequence[tuple[str, str]]) -> None:
     """Print useful next commands with their purpose. They contain --cluster if it was used."""
     options = settings(click.get_current_context())
-    commands = [(options.addressed(command), purpose) for command, purpose in commands]
+    commands = [(options.with_cluster(command), purpose) for command, purpose in commands]
     width = max(len(command) for command, _ in commands)
     is_wide = any(width + len(purpose) > 75 for _, purpose in commands)
     click.echo()

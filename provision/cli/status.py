@@ -99,7 +99,7 @@ def _show_checks(current: Status, options: Settings) -> None:
         unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
         failed = click.style("FAIL", fg="red")
         visible = findings if options.verbosity else unexplained
-        lines += [f"{failed}  {options.addressed(finding)}" for finding in visible]
+        lines += [f"{failed}  {options.with_cluster(finding)}" for finding in visible]
         if options.verbosity and not findings:
             lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
     for line in explanations.lines():

@@ -256,7 +256,7 @@ def _check_meta_handler(action: Action, state: LoadState, errors: list[PlaybookE
 def _read_fields(
     data: LocatedDict, level: Level, state: LoadState, at: Location, errors: list[PlaybookError]
 ) -> dict[str, Any]:
-    """Return the keywords that no other level has, as fields of Task.
+    """Return the keywords that only tasks and handlers have, as fields of Task.
 
     Parameters:
         errors: as for ``read_or_defer``.

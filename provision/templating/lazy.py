@@ -1,4 +1,4 @@
-"""Containers that render their templates on access, and the way back to plain data.
+"""Wrap values so that their templates are rendered on access, and convert them to plain data.
 
 ``a: {x: 1, y: "{{ a.x }}"}`` works because access to ``a`` renders neither of its values.
 """

@@ -41,7 +41,7 @@ class Programs:
     """Programs that run at the same time, so that their delays do not add up.
 
     Parameters:
-        timeout: seconds for all programs together. Later ones are killed, and have no output.
+        timeout: seconds for all programs together. Programs that take longer are killed.
     """
 
     def __init__(self, timeout: float) -> None:

@@ -10,7 +10,8 @@ from provision.agent.quantities import size
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-# kind -> its key in the Engine's answer; whether the answer contains space; a note for users
+# Each row has a kind of object, its key in the Engine's answer, whether the answer reports the
+# reclaimed disk space, and a note for the documentation.
 _KINDS: Tuple[Tuple[str, str, bool, str], ...] = (
     ("containers", "ContainersDeleted", True, ""),
     ("images", "ImagesDeleted", True, ""),
@@ -19,7 +20,7 @@ _KINDS: Tuple[Tuple[str, str, bool, str], ...] = (
         "volumes",
         "VolumesDeleted",
         True,
-        " Since Engine 23, only volumes without a name, unless volumes_filters contains all: true.",
+        " Engine 23 and newer keep named volumes, unless volumes_filters contains all: true.",
     ),
 )
 
@@ -67,11 +68,11 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
     result: Dict[str, Any] = {"changed": False}
     # Pruning has no timeout, because its duration depends on the number of objects.
-    patient = engine.waiting()
+    without_timeout = engine.waiting()
     for kind, key, space, _ in _KINDS:
         if not args[kind]:
             continue
-        answer = patient.post(
+        answer = without_timeout.post(
             f"/{kind}/prune", query={"filters": engine_filters(args[kind + "_filters"])}
         )
         _record_removed(result, kind, answer.get(key) or [])
@@ -84,7 +85,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
             "all": True if args["builder_cache_all"] else None,
             "keep-storage": None if keep is None else size("builder_cache_keep_storage", keep),
         }
-        answer = patient.post("/build/prune", query=query)
+        answer = without_timeout.post("/build/prune", query=query)
         _record_removed(result, "builder_cache_caches_deleted", answer.get("CachesDeleted") or [])
         result["builder_cache_space_reclaimed"] = answer["SpaceReclaimed"]
     return result

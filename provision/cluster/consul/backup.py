@@ -116,7 +116,7 @@ def _knows_token(work: ConsulOperation, server: Node) -> bool:
 
 
 def _create_management_token(work: ConsulOperation, server: Node) -> None:
-    """Restart the leader, because a new leader creates the token in its configuration."""
+    """Restart the leader, because Consul creates the configured token after an election."""
     view = work.view
     if findings := consul.leader.settle(view, SETTLE_TIMEOUT):
         raise MachineError(

@@ -1,4 +1,4 @@
-"""Save the home workspace of an imported cluster."""
+"""Record where an imported cluster was exported from."""
 
 from __future__ import annotations
 

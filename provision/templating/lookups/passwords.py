@@ -20,7 +20,7 @@ _OPTIONS = {"length": 20, "chars": _DEFAULT_CHARS, "encrypt": None, "seed": None
 def password(request: Request) -> list[Any]:
     """Return random passwords: ``path length=20 chars=digits``.
 
-    A password stays the same as long as its file exists, which only its owner can read. With the
+    A password stays the same as long as its file exists. Only the owner can read the file. With the
     path ``/dev/null`` each use gives a new password.
     """
     passwords = []

@@ -74,8 +74,8 @@ def test_suggested_commands_contain_the_cluster_option() -> None:
     without_cluster = {"ls", "doc", "doctor", "init", "use", "completion"}
     assert {*CLUSTER_COMMANDS.split("|")} == COMMANDS.keys() - without_cluster
     hint = "`provision docker service ls`, PAGE=two provision deploy example, provision-x"
-    assert Settings(named="demo").addressed(hint) == (
+    assert Settings(named="demo").with_cluster(hint) == (
         "`provision --cluster demo docker service ls`, "
         "PAGE=two provision --cluster demo deploy example, provision-x"
     )
-    assert Settings().addressed(hint) == hint
+    assert Settings().with_cluster(hint) == hint

@@ -1,5 +1,5 @@
 ---
-# Comparing files also finds a restart that an interrupted run has left.
+# Unlike a handler, comparing file times also catches changes that an interrupted run has made.
 - name: List what changed since the service started
   ansible.builtin.command: find {{ monitoring_files | join(' ') }} -cnewer /run/{{ monitoring_unit }}.started
   register: monitoring_newer
