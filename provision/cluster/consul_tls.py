@@ -1,4 +1,4 @@
-"""Manage the certificates of Consul. Docker does not accept them, because their authority differs.
+"""Manage Consul's certificates. They have their own authority, so they give no access to Docker.
 
 Requirements:
 https://developer.hashicorp.com/consul/docs/secure/encryption/tls/mtls
@@ -69,7 +69,7 @@ def issue(
     """Do the same as ``ensure`` for any servers, given their names and addresses.
 
     This never replaces the authority, because nodes must trust a new one before it is used.
-    ``rotate`` does that.
+    Use ``rotate`` to replace it.
 
     Parameters:
         write: writes a file that only its owner can read.

@@ -32,7 +32,7 @@ class RunState:
 
     Attributes:
         recap: The counts of each host.
-        custom_stats: The values of set_stats by host; "" has those of the whole run.
+        custom_stats: The values of set_stats by host; the key "" is for the whole run.
         no_play_had_hosts: No play has matched a host yet.
         unknown_names: Names in patterns that the inventory does not contain.
         failed, unreachable: Hosts that take no part in later plays.
@@ -142,7 +142,7 @@ class RunState:
         return [h for h in hosts if h not in lost and (limited is None or h in limited)]
 
     def is_implicit(self, host: str) -> bool:
-        """Return whether the inventory does not contain a host, such as localhost."""
+        """Return whether a host is not listed in the inventory, as is usual for localhost."""
         entry = self.inventory.hosts.get(host)
         return entry is None or bool(getattr(entry, "implicit", False))
 
@@ -161,7 +161,7 @@ class RunState:
             self.refresh_groups()
 
     def first_use(self, session: Session) -> bool:
-        """Return whether the run has not used a session before, and mark it as used.
+        """Mark a session as used, and return whether this is its first use in the run.
 
         The facts that a session got when it was opened are out of date after its first task.
         """

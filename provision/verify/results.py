@@ -80,17 +80,17 @@ def _message(report: pytest.TestReport | pytest.CollectReport, tracebacks: bool)
         return text.removeprefix(_UNREACHABLE)
     place = f"{crash.path}:{crash.lineno}: "
     if text.startswith(_FAILED):
-        # The messages of tests that fail with pytrace=False, as provision's own, need no location.
+        # provision's own tests fail with pytrace=False. Such messages need no location.
         is_complete = longrepr.reprtraceback.reprentries[0].style == "value"
         return ("" if is_complete else place) + text.removeprefix(_FAILED)
     return _failed_line(longrepr, text) or place + text
 
 
 _FAILED = "Failed: "
-"""Begins the message of pytest.fail."""
+"""The prefix of the message of pytest.fail."""
 
 _UNREACHABLE = f"{Unreachable.__module__}.{Unreachable.__qualname__}: "
-"""Begins the message for a node that cannot be reached."""
+"""The prefix of the message for a node that cannot be reached."""
 
 
 def _failed_line(longrepr: Any, text: str) -> str:

@@ -1,7 +1,7 @@
 """Create node images that contain Docker and Consul, so that container nodes start faster.
 
-`provision up` runs the install playbook on a temporary node, removes everything specific from this
-node, and commits it as an image. The name of the image contains a hash of all its sources, so that
+`provision up` runs the install playbook on a temporary node, removes the node's identity, and
+commits the node as an image. The name of the image contains a hash of all its sources, so that
 `up` finds the image again. The playbook also runs on the nodes that start from the image, to write
 their own configuration.
 """
@@ -36,7 +36,7 @@ from provision.machines.store import ClusterStore
 from provision.resources import resource
 from provision.runner.events import Subscriber
 
-SOFTWARE = (
+SOFTWARE_VARIABLES = (
     "docker_source",
     "docker_version",
     "docker_repository_url",
@@ -123,7 +123,7 @@ def with_baked_images(
 def software_variables(variables: Mapping[str, Any]) -> dict[str, Any]:
     """Return the variables that select the software, and the variables to which they refer."""
     selected: dict[str, Any] = {}
-    names = [*SOFTWARE]
+    names = [*SOFTWARE_VARIABLES]
     while names:
         name = names.pop()
         if name in variables and name not in selected:

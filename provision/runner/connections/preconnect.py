@@ -37,12 +37,12 @@ each step of a handshake would wait that long."""
 def preconnect(
     path: Path, document: Any, inventory: Inventory, options: RunOptions, pool: SessionPool
 ) -> Iterator[None]:
-    """Open the sessions of the first play while the body reads the playbook.
+    """Open the sessions of the first play while the ``with`` block reads the playbook.
 
     Parameters:
         path: The playbook's file.
         document: Its parsed YAML.
-        pool: The pool for the sessions. It may install the agent on nodes after the body.
+        pool: The pool for the sessions. It installs no agent until the block has ended.
     """
     connections = list(_connections(path, document, inventory, options))[: options.forks]
     if not connections:

@@ -75,9 +75,9 @@ class TaskExecutor:
         outcome = self.outcome
         try:
             result = self._run_loop() if self.task.loop is not None else self._run_once(sent)
-        except Exception as error:  # noqa: BLE001  see the class
-            result = self._excuse(self._error_result(error), self.scope)
-            self._note(result, self.scope)
+        except Exception as error:  # noqa: BLE001  errors become the task's result
+            result = self._skip_in_check_mode(self._error_result(error), self.scope)
+            self._record_effects(result, self.scope)
         if self._run.options.check:
             collected = self._run.collected(self.host)
             check_mode.note_guesses(self.task, self.scope, collected, result)
@@ -116,7 +116,7 @@ class TaskExecutor:
             self._censor.no_log = False  # nothing has run yet, so there is nothing to hide
             raise
         result = self._run_turn(self.scope, {}, sent)
-        self._note(result, self.scope)
+        self._record_effects(result, self.scope)
         return result
 
     def _run_loop(self) -> Result:
@@ -174,7 +174,7 @@ class TaskExecutor:
         label = self._label(item, scope, result)
         for included in outcome.included[included_before:]:
             included.label = label
-        self._note(result, scope)
+        self._record_effects(result, scope)
         self._run.publish(
             ItemFinished(
                 task_id=self.task.id,
@@ -188,7 +188,7 @@ class TaskExecutor:
         return result
 
     def _label(self, item: Item, scope: Scope, result: Result) -> str:
-        """Return the label of an item. As in Ansible the item fails if it has none."""
+        """Return the label of an item. As in Ansible, an error in the label fails the item."""
         register = self.task.register
         try:
             label = item.label(
@@ -206,9 +206,9 @@ class TaskExecutor:
         try:
             self.preparation.read_no_log(scope)
             result = self._attempt(sent) if sent else self._run_attempts(scope, item)
-        except Exception as error:  # noqa: BLE001  see the class
+        except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._error_result(error)
-        return results.add_reason(self._excuse(result, scope))
+        return results.add_reason(self._skip_in_check_mode(result, scope))
 
     def _run_attempts(self, scope: Scope, item: Mapping[str, Any]) -> Result:
         """Run the task unless ``when`` skips it, and retry it as ``until`` and ``retries`` say."""
@@ -254,7 +254,7 @@ class TaskExecutor:
             number: The number of the attempt, if the task may have several.
         """
         task = self.task
-        if not isinstance(self.spec, ForeignSpec):  # only such a module knows its secrets
+        if not isinstance(self.spec, ForeignSpec):  # its secret arguments are unknown here
             self._censor.arguments = context.args
         try:
             result = self._call(context)
@@ -314,7 +314,7 @@ class TaskExecutor:
     def _applies(self, name: str, scope: Scope) -> bool:
         """Return whether ``ignore_errors`` or ``ignore_unreachable`` applies.
 
-        A template that fails must not hide the failure that the keyword is about.
+        An error in the keyword's template counts as false, so it cannot hide the task's failure.
         """
         try:
             return render_bool(getattr(self.task.settings, name), scope, self._templar)
@@ -336,18 +336,18 @@ class TaskExecutor:
             result["msg"] = f"Task failed: {result['msg']}"
         return result
 
-    def _excuse(self, result: Result, scope: Scope) -> Result:
+    def _skip_in_check_mode(self, result: Result, scope: Scope) -> Result:
         """Turn a failure that only check mode causes into a skip."""
         if not self._run.options.check:
             return result
         collected = self._run.collected(self.host)
-        excused = check_mode.skip_if_guess_failed(self.task, scope, collected, result)
-        if excused is not result:  # users need to know what check mode cannot check
+        adjusted = check_mode.skip_if_guess_failed(self.task, scope, collected, result)
+        if adjusted is not result:  # users need to know what check mode cannot check
             self._censor.always_shown = True
-        return excused
+        return adjusted
 
-    def _note(self, result: Result, scope: Scope) -> None:
-        """Record the effects of a result: variables, notifications and warnings."""
+    def _record_effects(self, result: Result, scope: Scope) -> None:
+        """Record which handlers a result notifies, and whether its failure is ignored."""
         status = results.status_of(result)
         if status is Status.FAILED:
             self._ignore_errors &= self._applies("ignore_errors", scope)

@@ -12,7 +12,12 @@ import yaml
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.images import bake as baking
-from provision.cluster.images.bake import SOFTWARE, Baked, software_variables, with_baked_images
+from provision.cluster.images.bake import (
+    SOFTWARE_VARIABLES,
+    Baked,
+    software_variables,
+    with_baked_images,
+)
 from provision.cluster.shape import Shape
 from provision.machines.store import ClusterStore
 from provision.resources import resource
@@ -30,7 +35,7 @@ def test_every_setting_that_installing_tasks_read_chooses_the_image(role: str) -
     settings = yaml.safe_load((folder / "defaults" / "main.yml").read_text())
     used = settings.keys() & set(re.findall(r"\w+", tasks))
     assert f"{role}_source" in used
-    assert used <= set(SOFTWARE)
+    assert used <= set(SOFTWARE_VARIABLES)
 
 
 def test_variables_that_are_only_configuration_do_not_enter_an_image() -> None:

@@ -107,7 +107,7 @@ argument_specs:
       consul_supported_architectures:
         type: list
         elements: str
-        description: Machine names that the role installs on.
+        description: CPU architectures that the role supports.
   install:
     short_description: Install Consul
     options: *options

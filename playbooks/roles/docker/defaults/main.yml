@@ -6,7 +6,7 @@
 #                 else the distribution.
 docker_source: auto
 
-# Version to install on nodes without Docker, such as 28 or 28.5.2. By default the latest of the source.
+# Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest version.
 docker_version: ""
 
 # Docker's package repository, or a mirror that has DISTRIBUTION/gpg and DISTRIBUTION/dists/.

@@ -11,7 +11,7 @@ argument_specs:
       docker_version:
         type: str
         default: ""
-        description: Version to install on nodes without Docker, such as 28 or 28.5.2. By default the latest of the source.
+        description: Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest version.
       docker_repository_url:
         type: str
         default: https://download.docker.com/linux
@@ -92,4 +92,4 @@ argument_specs:
       docker_supported_architectures:
         type: list
         elements: str
-        description: Machine names that the role installs on.
+        description: CPU architectures that the role supports.

@@ -49,7 +49,7 @@
         group: root
         mode: "0644"
 
-# apt compares the beginning of versions. Those of Docker's own packages begin with "5:".
+# The * lets apt match a version by its prefix. Versions of Docker's own packages begin with "5:".
 - name: Install the selected version
   ansible.builtin.apt:
     name: "{{ docker_packages_of_source[docker_chosen_source] | map('regex_replace', '^(docker.*)', docker_pinned) | list }}"
