@@ -108,7 +108,7 @@ class RunState:
                 self.publish(Warned(message=message, location=at, deprecation=deprecation))
 
     def warn_of_name(self, name: str, hint: str | None, at: Location) -> None:
-        """Warn once of a name in a pattern that the inventory does not contain.
+        """Warn once about a name in a pattern that the inventory does not contain.
 
         Raises:
             InventoryError: The user has chosen an error instead of the warning.

@@ -16,7 +16,7 @@ from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, N
 from provision.verify.checks.workload import Workload, remove_labelled
 
 LABEL = "provision.drill"
-"""Marks the services of drills."""
+"""The label of the services of drills."""
 
 START_TIMEOUT = 180.0
 """Seconds to wait until the service runs, on slow machines."""

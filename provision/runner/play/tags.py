@@ -56,7 +56,7 @@ def warn_of_unknown_tags(
     skip: Sequence[str],
     warn: Callable[[str], None],
 ) -> None:
-    """Warn of tags on the command line that no task has, and suggest the nearest one.
+    """Warn about tags on the command line that no task has, and suggest the nearest one.
 
     There is no warning if templates or files that are included during the run may contain tags.
     """

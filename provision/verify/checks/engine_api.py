@@ -16,7 +16,7 @@ from provision.verify.checks.base import ClusterView, HttpRequest, NoAnswer, Nod
 SOCKET = "/var/run/docker.sock"
 
 LABEL = "provision.probe"
-"""Marks the services and configs that checks create in a swarm."""
+"""The label of the services and configs that checks create in a swarm."""
 
 LEFTOVER_AGE = 300.0
 """Age in seconds at which such an object was left by an interrupted check."""

@@ -66,7 +66,7 @@ def test_twice_the_input_needs_at_most_twice_the_calls(project: Project, run: Ru
 
 
 def calls(work: Callable[[], Any]) -> int:
-    """Count the function calls in the body, in this thread and all threads that it starts."""
+    """Count the function calls in the block, in this thread and all threads that it starts."""
     count = 0
 
     def called(frame: FrameType, event: str, argument: object) -> None:
