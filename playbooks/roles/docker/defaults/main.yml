@@ -6,7 +6,7 @@
 #                 else the distribution.
 docker_source: auto
 
-# Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest version.
+# Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest.
 docker_version: ""
 
 # Docker's package repository, or a mirror that has DISTRIBUTION/gpg and DISTRIBUTION/dists/.

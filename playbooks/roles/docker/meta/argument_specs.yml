@@ -11,7 +11,7 @@ argument_specs:
       docker_version:
         type: str
         default: ""
-        description: Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest version.
+        description: Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest.
       docker_repository_url:
         type: str
         default: https://download.docker.com/linux
