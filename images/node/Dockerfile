@@ -3,6 +3,7 @@
 ARG BASE=debian:bookworm
 FROM ${BASE}
 COPY packages.txt setup.sh /tmp/node/
+COPY dpkg.cfg /etc/dpkg/dpkg.cfg.d/provision
 # The mirrors and proxies of apt on the machine that builds the image. Nodes use them too.
 ARG SOURCES=
 ARG APT_OPTIONS=

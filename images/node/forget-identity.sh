@@ -3,10 +3,6 @@
 # This script runs inside the node before provision/machines/baked_image.py saves the image.
 set -eu
 
-# systemd does not use this SysV script, but `systemctl enable docker` would reload systemd three
-# times because of it.
-rm -f /etc/init.d/docker /etc/rc?.d/[SK]??docker
-
 # Docker must not start before the install playbook has written the node's own certificate.
 systemctl stop docker.socket docker.service containerd.service
 systemctl disable --quiet --no-reload docker.socket docker.service

@@ -45,8 +45,10 @@ CONF
 mkdir -p /usr/lib/systemd/system/docker.service.d
 printf '[Service]\nEnvironment=GOGC=400\n' > /usr/lib/systemd/system/docker.service.d/provision.conf
 
-# Skip fsync for unpacked files, because a node that lost data can be replaced.
-echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/provision
+# The first packages were unpacked before dpkg.cfg could exclude these files.
+rm -rf /usr/share/locale/*/LC_* /usr/share/doc/*/changelog*
+find /usr/share/man -name '*.gz' -delete
+
 cat > /etc/apt/apt.conf.d/90provision <<'CONF'
 Acquire::Languages "none";
 Acquire::Retries "3";

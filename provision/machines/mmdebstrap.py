@@ -39,6 +39,13 @@ printf 'Package: usrmerge\\nPin: version *\\nPin-Priority: -1\\n' > etc/apt/pref
 # The SSH server would create an RSA key, which is slow, and which setup.sh removes anyway.
 _SKIP_HOST_KEY = 'mkdir -p "$1/etc/ssh" && touch "$1/etc/ssh/ssh_host_rsa_key"'
 
+# apt runs the script outside the new root for the essential packages, and inside for the others.
+_DECOMPRESS = """
+cat > "$1/etc/apt/apt.conf.d/decompress" <<END
+DPkg::Pre-Install-Pkgs { "cd '$1' 2>/dev/null || cd /; sh ./decompress-packages"; };
+END
+"""
+
 
 def packages(recipe: Path) -> list[str]:
     """Return the packages in the recipe's packages.txt."""
@@ -49,13 +56,21 @@ def packages(recipe: Path) -> list[str]:
 def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
     """Return the command that writes a node's root file system as a tar to standard output."""
     init, setup = recipe / "provision-node-init", recipe / "setup.sh"
+
+    def upload(name: str, destination: str) -> str:
+        return shlex.join(["upload", str(recipe / name), destination])
+
     command = [
         "mmdebstrap",
         "--variant=minbase",
         "--format=tar",
-        "--dpkgopt=force-unsafe-io",  # the files are temporary, so they need no fsync
         f"--include={','.join(packages(recipe))}",
+        f"--setup-hook={upload('decompress-packages', '/decompress-packages')}",
+        f"--setup-hook={_DECOMPRESS}",
+        # With --dpkgopt, mmdebstrap would start a slow filter for each essential package.
+        f"--extract-hook={upload('dpkg.cfg', '/etc/dpkg/dpkg.cfg.d/provision')}",
         f"--essential-hook={_SKIP_HOST_KEY}",
+        '--customize-hook=rm "$1/decompress-packages" "$1/etc/apt/apt.conf.d/decompress"',
         f"--customize-hook=copy-in {shlex.quote(str(init))} /usr/local/sbin",
         # The text instead of the file: without root, the hook's user may not be able to read it.
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(setup.read_text(encoding="utf-8"))}',

@@ -55,11 +55,11 @@
         group: root
         mode: "0644"
 
-    # Module apt cannot update a single list.
+    # Module apt cannot update a single list. apt's cache would contain only this list, so it is not built.
     - name: Update bullseye's package list # noqa: command-instead-of-module
       ansible.builtin.command: >-
         apt-get update -o Dir::Etc::SourceList=sources.list.d/consul.list
-        -o Dir::Etc::SourceParts=- -o APT::Get::List-Cleanup=0
+        -o Dir::Etc::SourceParts=- -o APT::Get::List-Cleanup=0 -o pkgCacheFile::Generate=0
       changed_when: true
 
 - name: Install the package
