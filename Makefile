@@ -36,6 +36,7 @@ test-prerequisites: ## Install what provision and its tests need
 	@scripts/prerequisites --tests
 
 demo: prerequisites ## Create and verify a cluster, and keep it running
+	@nice $(PYTHON) -m compileall -qq provision $(VENV)/lib/*/site-packages/_pytest &  # the image build leaves a CPU idle
 	$(PROVISION) --cluster $(CLUSTER) up --nodes 3 --cpus 2 --memory 2048
 	$(PROVISION) --cluster $(CLUSTER) bootstrap
 	$(PROVISION) --cluster $(CLUSTER) verify

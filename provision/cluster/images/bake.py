@@ -216,6 +216,7 @@ def _install(
     prepare(cluster, specs, say)
     create_missing(cluster, specs, say)
     tls.ensure(cluster)
+    variables = {**variables, "docker_start": False}
     run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables)
 
 

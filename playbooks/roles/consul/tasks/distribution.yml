@@ -5,14 +5,15 @@
     cache_valid_time: 3600
   changed_when: false
 
-- name: Check whether the distribution has a package
-  ansible.builtin.command: apt-cache madison consul
+- name: Check whether a package is available or installed
+  ansible.builtin.command: apt-cache show consul
   register: consul_package
   changed_when: false
+  failed_when: false
   check_mode: false
 
 - name: Add Debian bullseye for this one package
-  when: consul_package.stdout | length == 0
+  when: not consul_package_exists
   block:
     # The node may use any mirror.
     - name: Read the node's mirror from apt # noqa: command-instead-of-module
@@ -66,4 +67,14 @@
   ansible.builtin.apt:
     name: consul
     install_recommends: false
-  when: not ansible_check_mode or consul_package.stdout | length > 0
+  when: not ansible_check_mode or consul_package_exists
+
+# Every later `apt-get update` would take twice as long, and fail when mirrors no longer have bullseye.
+- name: Remove bullseye
+  ansible.builtin.file:
+    path: "{{ item }}"
+    state: absent
+  loop:
+    - /etc/apt/sources.list.d/consul.list
+    - /etc/apt/preferences.d/consul
+  when: not consul_package_exists

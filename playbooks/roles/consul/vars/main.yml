@@ -123,3 +123,6 @@ consul_resolved_servers: >-
 # The address at which other nodes reach this one.
 consul_address: >-
   {{ cluster_address | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
+
+# `apt-cache show` prints a file name for an available package, and a status for an installed one.
+consul_package_exists: "{{ consul_package.stdout is search('Filename: | ok installed') }}"

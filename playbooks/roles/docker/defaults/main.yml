@@ -51,6 +51,9 @@ docker_cluster_store: ""
 # Environment variables of Docker Engine, such as HTTPS_PROXY.
 docker_environment: {}
 
+# Start Docker Engine. Set this to false to build a machine image.
+docker_start: true
+
 # Restart Docker Engine if its configuration has changed since it started. `provision up` sets this to false for
 # nodes in a swarm, because it drains each node before it restarts Docker.
 docker_restart: true

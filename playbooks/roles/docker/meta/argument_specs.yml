@@ -78,6 +78,10 @@ argument_specs:
         type: dict
         default: {}
         description: Environment variables of Docker Engine, such as HTTPS_PROXY.
+      docker_start:
+        type: bool
+        default: true
+        description: Start Docker Engine. Set this to false to build a machine image.
       docker_restart:
         type: bool
         default: true

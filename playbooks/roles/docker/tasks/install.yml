@@ -55,6 +55,7 @@
     name: "{{ docker_packages_of_source[docker_chosen_source] | map('regex_replace', '^(docker.*)', docker_pinned) | list }}"
     install_recommends: false
     update_cache: true
+    policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
   vars:
     docker_pinned: '\1={{ "5:" if docker_chosen_source == "docker-ce" else "" }}{{ docker_version }}*'
   when:
@@ -66,3 +67,4 @@
     name: "{{ docker_packages_of_source[docker_chosen_source] + docker_extra_packages }}"
     install_recommends: false
     update_cache: true
+    policy_rc_d: "{{ omit if docker_start | bool else 101 }}"

@@ -74,36 +74,39 @@
     cache_valid_time: 3600
   when: docker_python_sdk | bool
 
-- name: Start Docker
-  ansible.builtin.service:
-    name: docker
-    state: started
-    enabled: true
-  when: not ansible_check_mode or docker_found.rc == 0
+- name: Run Docker with this configuration
+  when: docker_start | bool
+  block:
+    - name: Start Docker
+      ansible.builtin.service:
+        name: docker
+        state: started
+        enabled: true
+      when: not ansible_check_mode or docker_found.rc == 0
 
-# Docker writes its PID file when it starts. Comparing files also finds a restart that an interrupted run has left.
-# Check mode writes no files, so there the results of the tasks count.
-- name: Compare the running Docker with its configuration
-  ansible.builtin.command: find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid
-  register: docker_outdated
-  changed_when: >-
-    docker_outdated.stdout | default('') | length > 0
-    or (ansible_check_mode and docker_found.rc == 0
-        and [docker_configured, docker_certificate | default({}), docker_environment_written,
-             docker_units_added, docker_units_removed] | select('changed') | length > 0)
-  failed_when: false
-  check_mode: false
-  notify: Restart Docker
+    # Docker writes its PID file when it starts. Comparing files also finds a restart that an interrupted run has left.
+    # Check mode writes no files, so there the results of the tasks count.
+    - name: Compare the running Docker with its configuration
+      ansible.builtin.command: find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid
+      register: docker_outdated
+      changed_when: >-
+        docker_outdated.stdout | default('') | length > 0
+        or (ansible_check_mode and docker_found.rc == 0
+            and [docker_configured, docker_certificate | default({}), docker_environment_written,
+                 docker_units_added, docker_units_removed] | select('changed') | length > 0)
+      failed_when: false
+      check_mode: false
+      notify: Restart Docker
 
-- name: Restart Docker now if it is outdated
-  ansible.builtin.meta: flush_handlers
+    - name: Restart Docker now if it is outdated
+      ansible.builtin.meta: flush_handlers
 
-- name: Wait until Docker answers
-  ansible.builtin.uri:
-    url: http://localhost/_ping
-    unix_socket: /var/run/docker.sock
-    use_proxy: false
-  register: docker_answer
-  until: docker_answer is not failed
-  retries: 30
-  delay: 1
+    - name: Wait until Docker answers
+      ansible.builtin.uri:
+        url: http://localhost/_ping
+        unix_socket: /var/run/docker.sock
+        use_proxy: false
+      register: docker_answer
+      until: docker_answer is not failed
+      retries: 30
+      delay: 1
