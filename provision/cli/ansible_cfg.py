@@ -1,8 +1,8 @@
 """Read ansible.cfg and Ansible's environment variables.
 
-The file is the first of $ANSIBLE_CONFIG, ./ansible.cfg, ~/.ansible.cfg and
-/etc/ansible/ansible.cfg. Environment variables override the file, and options of the command line
-override both.
+The first existing file is used: $ANSIBLE_CONFIG, ./ansible.cfg, ~/.ansible.cfg or
+/etc/ansible/ansible.cfg. Environment variables override the file, and command-line options override
+both.
 
 https://docs.ansible.com/ansible/latest/reference_appendices/config.html
 """
@@ -51,7 +51,7 @@ FLAGS = {
     "diff": "diff_always",
     "force_handlers": "force_handlers",
 }
-"""Options of `provision play`, and the settings that are their defaults."""
+"""Maps options of `provision play` to the settings that provide their defaults."""
 _CONNECTION_VARIABLES = {
     "become_exe": "ansible_become_exe",
     "become_flags": "ansible_become_flags",
@@ -61,7 +61,7 @@ _CONNECTION_VARIABLES = {
     "ssh_common_args": "ansible_ssh_common_args",
     "ssh_extra_args": "ansible_ssh_extra_args",
 }
-"""Settings, and the variables with the same meaning."""
+"""Maps settings to the equivalent inventory variables."""
 _ROLES_PATH = ("~/.ansible/roles", "/usr/share/ansible/roles", "/etc/ansible/roles")
 
 
@@ -98,13 +98,13 @@ class AnsibleSettings:
         return self.values.get("roles_path") or default
 
     def plugins(self, setting: str, kind: str) -> tuple[Path, ...]:
-        """Return the folders of a kind of plugin. The defaults are those of Ansible."""
+        """Return the folders to search for one plugin type, with the same defaults as Ansible."""
         default = (Path("~/.ansible/plugins").expanduser(), Path("/usr/share/ansible/plugins"))
         return self.values.get(setting) or tuple(folder / kind for folder in default)
 
     @property
     def fact_cache(self) -> FactCache | None:
-        """Return the cache for facts, or None if it is off. Raises UsageError without a folder."""
+        """Return the fact cache, or None if it is off. Raises UsageError if no folder is set."""
         name = self.get("cache_plugin", "memory")
         if name.rpartition(".")[2] == "memory":
             return None
@@ -137,7 +137,7 @@ class AnsibleSettings:
 
     @property
     def variables(self) -> dict[str, Any]:
-        """Return the settings of connections as variables."""
+        """Return the connection settings as variables."""
         return {
             variable: self.values[name]
             for name, variable in _CONNECTION_VARIABLES.items()
@@ -171,7 +171,7 @@ def _configure_duplicate_keys(context: click.Context, reaction: str) -> None:
 
 
 def read_settings(environment: Mapping[str, str], *, trust_folder: bool = True) -> AnsibleSettings:
-    """Read the settings of the current folder and an environment. Warn about unused ones.
+    """Read the settings from ansible.cfg and the environment. Warn about unused ones.
 
     Parameters:
         trust_folder: read the current folder's ansible.cfg, which can name programs to run.

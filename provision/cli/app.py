@@ -78,7 +78,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     if arguments is None:
         join_docker_group()
     # Garbage collection takes 5 % of the time of a short run, and another 12 % when Python exits,
-    # but finds little, because imports and playbooks stay in memory.
+    # but frees little, because imports and playbooks stay in memory.
     gc.set_threshold(200_000, 20, 20)
     code = run(list(sys.argv[1:] if arguments is None else arguments))
     if code == EXIT_ABORTED:

@@ -284,7 +284,7 @@ def _passphrase(file: str | None, *, confirm: bool) -> str:
     """Return the passphrase from a file, the environment, or the terminal.
 
     Parameters:
-        confirm: let the user type it twice.
+        confirm: ask the user to type it twice.
 
     Raises:
         UsageError: there is no passphrase, and standard input is not a terminal.

@@ -1,4 +1,4 @@
-"""Options of `provision play` for connections, with the names that ansible-playbook uses."""
+"""Connection options of `provision play`, with the names that ansible-playbook uses."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ def open_output(ctx: click.Context) -> Iterator[CommandOutput]:
 def configured_console(
     common: Settings, configured: AnsibleSettings, arguments: Mapping[str, Any]
 ) -> Iterator[Subscriber]:
-    """Show the events of a playbook as Ansible's settings say, and pass them to callback plugins.
+    """Show playbook events according to Ansible's settings, and pass them to callback plugins.
 
     Parameters:
         arguments: the command line as plugins see it.
@@ -129,7 +129,7 @@ def _console(common: Settings, configured: AnsibleSettings) -> Iterator[Subscrib
 
 
 class _Log(io.TextIOWrapper):
-    """A file in which each message begins like a line of Ansible's log."""
+    """A log file that prefixes each message in the same format as Ansible's log."""
 
     def write(self, text: str) -> int:
         if not text.strip():

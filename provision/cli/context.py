@@ -111,7 +111,7 @@ def settings(ctx: click.Context) -> Settings:
 
 
 def complete_clusters(ctx: click.Context, parameter: click.Parameter, start: str) -> list[str]:
-    """Return the clusters whose names begin with a text, for shell completion."""
+    """Return the cluster names that begin with ``start``, for shell completion."""
     from provision.cluster.workspace import workspaces
     from provision.machines.store import ClusterStore
 
@@ -120,7 +120,7 @@ def complete_clusters(ctx: click.Context, parameter: click.Parameter, start: str
 
 
 def complete_nodes(ctx: click.Context, parameter: click.Parameter, start: str) -> list[str]:
-    """Return the nodes whose names begin with a text, for shell completion.
+    """Return the node names that begin with ``start``, for shell completion.
 
     Without --cluster, this includes the nodes of all clusters.
     """

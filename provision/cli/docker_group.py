@@ -31,10 +31,10 @@ def missing_group(socket: Path = SOCKET) -> str | None:
 
 
 def join_docker_group() -> None:
-    """Start this program again with the Docker socket's group, if that gives it access."""
+    """Restart this program with the Docker socket's group, if that gives it access."""
     if "DOCKER_HOST" in os.environ or (group := missing_group()) is None:
         return
-    # The new process has this primary group, so it does not start another one.
+    # The new process has this primary group, so it does not restart again.
     command = shlex.join([sys.executable, *sys.orig_argv[1:]])
     os.execvp("sg", ["sg", group, "-c", command])
 

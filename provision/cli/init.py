@@ -46,7 +46,7 @@ _FILES = {
     "gitlab": {**_PLAYBOOK, ".gitlab-ci.yml": "templates/project/gitlab.yml"},
     "jenkins": {**_PLAYBOOK, "Jenkinsfile": "ci/Jenkinsfile"},
 }
-"""Maps values of --with to files of a project, and these to the shipped files that they copy."""
+"""Maps each value of --with to the files to write, as {path in the project: template}."""
 
 
 @click.command("init")
@@ -141,7 +141,7 @@ def _declaration(declared: Mapping[str, Any]) -> str:
 
 
 def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
-    """Return the settings with which `up` changes nothing in a cluster.
+    """Return settings that match an existing cluster, so that `up` would change nothing.
 
     They do not include machines that provision.yaml cannot describe. `up` keeps those.
     """

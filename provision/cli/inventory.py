@@ -43,10 +43,10 @@ def default_sources(options: Settings) -> list[str]:
     """Return the inventory for commands without -i.
 
     With --cluster, this is the cluster's inventory. Otherwise the inventory in ansible.cfg has
-    priority. Without a cluster, the list is empty, so that commands only know localhost.
+    priority. Without a cluster, the list is empty, and only localhost is available.
 
     Raises:
-        UsageError: the cluster of --cluster does not exist.
+        UsageError: the cluster named by --cluster does not exist.
     """
     from provision.machines.store import ClusterStore
 

@@ -27,14 +27,14 @@ class Setting(NamedTuple):
 
     @property
     def field(self) -> str:
-        """Return the name in ``AnsibleSettings``: the variable's name in lower case."""
+        """Return the name in ``AnsibleSettings``: the variable, lowercase, without its prefix."""
         return self.variable.removeprefix("ANSIBLE_").lower()
 
 
 def _settings(
     section: str, *rows: tuple[str, str, str] | tuple[str, str, str, str]
 ) -> Iterator[Setting]:
-    """Yield settings from rows of key, kind, documentation and, if unusual, the variable's name."""
+    """Yield a setting per row: key, kind, description, and the variable if not ANSIBLE_<KEY>."""
     for key, kind, doc, *variable in rows:
         yield Setting(section, key, (*variable, f"ANSIBLE_{key.upper()}")[0], kind, doc)
 
@@ -265,7 +265,7 @@ def is_known(section: str, key: str) -> bool:
 
 
 def has_fixed_value(key: str, text: str) -> bool:
-    """Return whether a setting that cannot be changed has the only possible value."""
+    """Return whether a value is empty or matches provision's fixed behavior for this setting."""
     fixed, value = _FIXED_VALUES.get(key), text.strip().lower()
     for words in (TRUE_WORDS, FALSE_WORDS):
         if fixed in words:

@@ -19,7 +19,7 @@ from provision.templating import Scope, Templar
 
 @dataclass(slots=True, kw_only=True)
 class Listing:
-    """List the hosts, tasks, and tags of a run, except for files and roles that it includes later.
+    """List the hosts, tasks, and tags of a run, except for dynamically included files and roles.
 
     Parameters:
         limit, tags, skip_tags, extra_vars: the options with these names.
@@ -77,7 +77,7 @@ class Listing:
         def render(tag: Any) -> Any:
             try:
                 return self._templar.render(tag, scope)
-            except TemplateError:  # The tag contains variables of a host.
+            except TemplateError:  # The tag uses host variables.
                 return tag
 
         return list(dict.fromkeys(names_of(node.settings.tags, render)))

@@ -58,10 +58,10 @@ def operation(
 
 
 def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:
-    """Ask for confirmation, unless an option has already given it.
+    """Ask for confirmation, unless ``yes`` is set.
 
     Parameters:
-        option: the option that confirms in scripts.
+        option: the option that skips the prompt, for the error's hint.
 
     Raises:
         UsageError: standard input is not a terminal.

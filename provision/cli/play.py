@@ -46,7 +46,7 @@ def _profile(ctx: click.Context, option: click.Parameter, value: str | None) -> 
 
 
 def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
-    """Add an argument ``problems``: a subscriber that reports failed lines to CI systems, or None.
+    """Add the argument ``problems``: a subscriber that reports error locations to CI, or None.
 
     It is active during the whole command, because most errors in playbooks occur before the run.
     """
@@ -247,7 +247,7 @@ def _ansible_arguments(
     extra_vars: Sequence[str],
     values: Mapping[str, Any],
 ) -> dict[str, Any]:
-    """Return the command line with Ansible's names, without passwords."""
+    """Return the command-line options under Ansible's names, without passwords."""
     same = ("check", "diff", "tags", "skip_tags", "forks", "timeout", "start_at_task", "verbosity")
     return {
         **{name: values[name] for name in same},

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class PlaybookReader:
-    """Read playbooks. The first one is parsed at once, so that an error appears early.
+    """Read playbooks. The first one is parsed immediately, so that an error appears early.
 
     Parameters:
         vault: decrypts encrypted files.
@@ -115,7 +115,7 @@ class PlaybookReader:
         ).check(self._paths)
 
     def _find(self, path: Path) -> Path:
-        """Return the file of a playbook, which may be the full name of a collection's playbook."""
+        """Return a playbook's file, given its path or its fully qualified name in a collection."""
         if path.exists() or path.name.count(".") < 2:
             return path
         return configured_catalog(self._configured).foreign.collections.playbook(str(path)) or path
@@ -164,7 +164,7 @@ class PlaybookReader:
 
 
 def configured_catalog(configured: AnsibleSettings) -> Catalog:
-    """Return the modules that the settings add and allow."""
+    """Return the module catalog with the configured search paths and rejected modules."""
     from provision.runner.catalog import catalog
 
     modules = catalog()

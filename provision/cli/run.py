@@ -116,7 +116,7 @@ def _playbook(pattern: str, module: str, arguments: str, configured: AnsibleSett
     try:
         return load_playbook(Path("the command line"), modules, read=lambda _: plays)
     except PlaybookError as error:
-        error.at = None  # The user has not written this playbook.
+        error.at = None  # The playbook is generated, so a location would not help the user.
         raise
 
 

@@ -99,7 +99,7 @@ def shape_from(options: Mapping[str, Any], project: ProjectFile) -> dict[str, An
 
 
 def pairs(texts: Sequence[str], option: str) -> dict[str, str]:
-    """Return an option's NAME=VALUE texts as a mapping."""
+    """Return an option's NAME=VALUE arguments as a mapping."""
     for text in texts:
         if "=" not in text:
             raise click.BadParameter(f"{text!r} is not in the form NAME=VALUE", param_hint=option)

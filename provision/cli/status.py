@@ -86,9 +86,9 @@ def _show(current: Status, options: Settings) -> None:
 
 
 def _show_checks(current: Status, options: Settings) -> None:
-    """Show the faults of nodes, other findings, and the number of checks that passed.
+    """Show node faults, other findings, and the number of checks that passed.
 
-    With -v, also show checks that passed, and findings that the faults of nodes explain.
+    With -v, also show checks that passed, and findings caused by node faults.
     """
     from provision.cluster.status import Explanations
 

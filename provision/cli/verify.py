@@ -88,7 +88,7 @@ class _AreaReport:
     """Show each area of checks as a phase of the command, with its failures.
 
     Parameters:
-        addressed: adds --cluster to the commands in a text, if the user has used it.
+        addressed: adds --cluster to the commands in a text, if the user named a cluster.
 
     Attributes:
         nodes: the status of the nodes when the checks began.
@@ -104,7 +104,7 @@ class _AreaReport:
         self._results: dict[str, list[CheckResult]] = {}
 
     def start(self, sizes: Mapping[str, int], nodes: Sequence[NodeStatus]) -> None:
-        """Show the areas, given their number of checks."""
+        """Start a phase per area. ``sizes`` contains the number of checks in each area."""
         self._sizes = sizes
         self._set_nodes(nodes)
         for area in sizes:
@@ -136,7 +136,7 @@ class _AreaReport:
         self.nodes, self.explanations = nodes, Explanations(nodes)
 
     def end(self) -> None:
-        """Show the areas that are not complete."""
+        """End the phases that are still open."""
         for area in list(self._phases):
             self._end_phase(area)
 

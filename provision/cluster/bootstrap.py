@@ -29,7 +29,7 @@ from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
 
 SETTLE_TIMEOUT = 60.0
-"""Seconds until the checks of a new cluster have to pass. Elections and gossip take time."""
+"""Seconds to wait for the checks of a new cluster to pass. Elections and gossip take time."""
 
 PARTS: dict[str, Callable[[ClusterView], Sequence[Check]]] = {
     "consul": lambda view: consul.checks(view.consul),
@@ -50,9 +50,9 @@ class Work:
 
     Parameters:
         runs: the playbooks that ran, successfully or not.
-        consul_started: set when the swarm no longer delays the start of Consul. A node runs one
-            task at a time.
-        is_new: whether no server had a configuration of Consul before this command.
+        consul_started: set once Consul has started. The swarm phase waits for it, because a node
+            runs one task at a time and the swarm's tasks would delay Consul.
+        is_new: whether no server had a Consul configuration before this command.
     """
 
     cluster: Cluster
@@ -157,7 +157,7 @@ def form_consul(work: Work, output: PhaseOutput) -> None:
 def form_swarm(work: Work, output: PhaseOutput) -> None:
     """Form the swarm, and save its unlock key if autolock is on.
 
-    Consul starts first, because its election takes longer than everything here.
+    Consul starts first, because its election takes longer than forming the swarm.
     """
     work.consul_started.wait()
     _form(work, output, "swarm", lambda failed: _save_unlock_key(work, failed=failed))
@@ -218,7 +218,7 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
     view = work.cluster.view(work.sessions)
     checks = PARTS[part](view)
     if work.is_new:
-        # The first servers are voters from the start, so autopilot's report would only take time.
+        # The first servers are voters from the start, so there is no need to wait for autopilot.
         checks = [check for check in checks if check is not consul.autopilot]
     with ThreadPoolExecutor(len(checks), thread_name_prefix="check") as pool:
         results = [pool.submit(check.settle, view, SETTLE_TIMEOUT) for check in checks]

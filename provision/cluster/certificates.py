@@ -20,7 +20,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 AUTHORITY_DAYS = 3650
 LEAF_DAYS = 365
 
-# Certificates become valid before their creation, because the clocks of machines differ.
+# Certificates are backdated, because the clocks of machines differ.
 _CLOCK_SKEW_MARGIN = timedelta(hours=1)
 
 
@@ -40,7 +40,7 @@ class Pair:
         return _load(self.certificate).not_valid_after_utc
 
     def days_left(self, now: datetime | None = None) -> float:
-        """Return the number of days until the expiration. It is negative afterwards."""
+        """Return the number of days until the certificate expires, negative if it has expired."""
         return (self.expires - (now or datetime.now(UTC))) / timedelta(days=1)
 
     @property
@@ -69,7 +69,7 @@ def new_authority(name: str) -> Pair:
     """Create a certificate authority.
 
     Parameters:
-        name: a name for people who read the certificate.
+        name: a human-readable name for the certificate's subject.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     subject = _name(f"{name} certificate authority")

@@ -80,7 +80,7 @@ class Cluster:
 
     @classmethod
     def from_state(cls, store: ClusterStore, state: ClusterState) -> Cluster:
-        """Return the cluster with a saved state. Raises DataError if the state is damaged."""
+        """Build a cluster from its saved state. Raises DataError if the state is damaged."""
         try:
             shape = Shape(**state.shape)
             check_types(shape, Shape, "the shape")
@@ -113,7 +113,7 @@ class Cluster:
 
         Parameters:
             driver_name: the driver of the numbered machines.
-            selected_driver: the driver that the user selected, if it is another one.
+            selected_driver: the driver that the user selected, if it differs from ``driver_name``.
 
         Raises:
             UsageError: a driver does not exist or does not work on this machine.
@@ -141,7 +141,7 @@ class Cluster:
 
     @property
     def spec(self) -> ClusterSpec:
-        """Return the description that drivers get. This creates a missing SSH key pair."""
+        """Return the cluster's description for drivers. Create the SSH key pair if needed."""
         return ClusterSpec(
             name=self.name,
             directory=self.store.directory,
@@ -315,7 +315,7 @@ def declared_shape(state: ClusterState | None, options: Mapping[str, Any], name:
     if state.machines:
         return declare(options, Shape(**state.shape).as_created(), name)
     new = {key: value for key, value in options.items() if value is not None}
-    # These saved values follow from options that have a new value now.
+    # These saved values were derived from options that have now changed.
     outdated = {"managers", "numbers", "leaders"} if "nodes" in new else set()
     outdated |= {"image", "releases"} if new.keys() & {"release", "node_releases"} else set()
     saved = {key: value for key, value in state.shape.items() if key not in outdated}

@@ -137,7 +137,7 @@ def _write_private(path: Path, text: str) -> None:
 
 
 def expiries(cluster: Cluster) -> list[Expiry]:
-    """Return the expiration of the certificates of the authority, the client and each server."""
+    """Return when the CA, client and server certificates expire."""
     files = files_of(cluster.store)
     paths_by_name = {"Consul's authority": files.authority, "Consul's client": files.client}
     paths_by_name |= {f"{n.name} for Consul": files.server(n.name) for n in cluster.nodes}

@@ -40,7 +40,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> No
 
 
 def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> list[str]:
-    """Create or start the machines that do not run, in parallel, and return their names.
+    """Create or start the machines that are not running, in parallel, and return their names.
 
     Raises:
         MachineError: some machines could not be created. The others exist.
@@ -64,7 +64,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress
     failures = on_each_machine(list(specs_by_name), create)
     _save_proxies(cluster, say)
     if failures and (problems := cluster.driver.check()):
-        # The driver itself is broken: one error replaces the different symptoms of each machine.
+        # The driver itself is broken, so report one error instead of one per machine.
         reason, _, fix = problems[0].partition("; ")
         raise MachineError(
             f"the driver '{cluster.driver.name}' stopped working: {reason}", hint=fix

@@ -14,11 +14,11 @@ from provision.errors import MachineError, UsageError
 from provision.machines.docker.engine import NODE_CONTEXT
 
 _TIMEOUT = 30
-"""Seconds for `docker context`, which only reads and writes files."""
+"""Timeout in seconds for `docker context`, which only reads and writes files."""
 
 
 def context_name(machine: ClusterMachine) -> str:
-    """Return the name of a machine's context. Only the cluster's name makes it unique."""
+    """Return the name of a machine's context, prefixed with the cluster's name to be unique."""
     return f"{machine.cluster.name}.{machine.name}"
 
 

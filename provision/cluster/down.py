@@ -162,7 +162,7 @@ def _forget(store: ClusterStore, say: Progress) -> None:
 
 
 def _without_state(store: ClusterStore, has_directory: bool) -> Cluster:
-    """Return a cluster with the machines that working drivers find, because its state is lost.
+    """Reconstruct a cluster whose state is lost from the machines that available drivers find.
 
     Parameters:
         has_directory: whether the cluster's directory exists. If not, only the labels of Docker

@@ -25,9 +25,9 @@ _filtered: set[tuple[str, int]] = set()
 """Addresses and ports that did not answer in time. They are not tried again."""
 
 TIMEOUT = 60.0
-"""Seconds for one response."""
+"""Seconds to wait for a response."""
 QUICK_TIMEOUT = 10.0
-"""Seconds for a response that needs no work, such as ``/version``."""
+"""Seconds to wait for the response to a simple request, such as ``/version``."""
 
 # Ends when either side closes its connection. Clients of an Engine never close only one direction.
 _BRIDGE_SCRIPT = """

@@ -53,7 +53,7 @@ class Grant:
 
     @property
     def private_key(self) -> Path:
-        """Return the path of the generated SSH key. Persons with a key of their own have none."""
+        """Return the path of the generated SSH key. It is absent if a key was supplied."""
         return self.folder / "id_ed25519"
 
     @property
@@ -71,11 +71,11 @@ class Grants:
         self._spares = store.directory / "tls" / "spare"
 
     def all(self) -> list[Grant]:
-        """Return all grants by name, including revoked ones."""
+        """Return all grants sorted by name, including revoked ones."""
         return [self._load(path.parent) for path in sorted(self._folder.glob("*/id.pub"))]
 
     def find(self, name: str) -> Grant:
-        """Return the grant with a name. Raises UsageError if it does not exist."""
+        """Return the grant with this name. Raises UsageError if it does not exist."""
         grants = {grant.name: grant for grant in self.all()}
         if name not in grants:
             raise UsageError(
@@ -164,7 +164,7 @@ class Grants:
         self._store.write_file(path, dump_data({"access_keys": keys}))
 
     def _ensure_certificate(self, name: str, folder: Path) -> None:
-        """Create the authority and the certificate of a person if they are missing or expire."""
+        """Create a person's authority and certificate if missing. Renew an expiring certificate."""
         authority = folder / "ca.pem", folder / "ca-key.pem"
         if not all(path.exists() for path in authority):
             if not self._spare_authorities():

@@ -42,7 +42,7 @@ class ClusterMachine:
 
 
 def by_cluster(machines: Sequence[ClusterMachine]) -> list[list[ClusterMachine]]:
-    """Group machines by the cluster that they belong to, each machine once."""
+    """Group machines by cluster, and drop duplicates."""
     groups: dict[str, dict[str, ClusterMachine]] = {}
     for machine in machines:
         groups.setdefault(machine.cluster.name, {})[machine.name] = machine
@@ -88,7 +88,7 @@ def all_machines(workspace: Path, cluster: str | None = None) -> list[ClusterMac
 
 
 def find(workspace: Path, cluster: str, name: str | None, *, only_cluster: bool) -> ClusterMachine:
-    """Return the machine with a name.
+    """Return the machine with this name.
 
     Parameters:
         cluster: the cluster to search first.
@@ -118,13 +118,13 @@ def find(workspace: Path, cluster: str, name: str | None, *, only_cluster: bool)
     hint = "run `provision machine create` to create a machine"
     if names:
         hint = f"use one of: {', '.join(names)}"
-    if not name.isdigit():  # All names of nodes resemble a wrong number.
+    if not name.isdigit():  # For a wrong number, every node name would be a close match.
         hint = did_you_mean(full_name, names) or hint
     raise UsageError(f"there is no machine '{full_name}'", hint=hint)
 
 
 def _only_machine(machines: Sequence[ClusterMachine], cluster: str) -> ClusterMachine:
-    """Return the only machine of a cluster, or the only machine at all."""
+    """Return the only machine of a cluster, or else the only one in any cluster."""
     candidates = [machine for machine in machines if machine.cluster.name == cluster] or machines
     if len(candidates) == 1:
         return candidates[0]

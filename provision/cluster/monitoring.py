@@ -18,11 +18,11 @@ from provision.verify.checks.base import NoAnswer, Node
 from provision.verify.checks.monitoring import Alert
 
 SETTLE_TIMEOUT = 120.0
-"""Seconds until Prometheus has collected metrics from all nodes, which it does every 15 s."""
+"""Seconds to wait for Prometheus to scrape all nodes, which it does every 15 s."""
 
 
 SCRAPE_TIMEOUT = 20.0
-"""Seconds until metrics of a new target have been collected, on machines that are not busy."""
+"""Seconds to wait for the first scrape of a new target. Busy machines may need longer."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -54,7 +54,7 @@ class Operation:
     subscribers: Sequence[Subscriber] = ()
 
     subject: ClassVar[str] = "the cluster"
-    """The subject of the operation in messages."""
+    """The name that messages use for the system that the operation works on."""
 
     repair_command: ClassVar[str] = "provision bootstrap"
     """The command that repairs the subject."""

@@ -167,7 +167,7 @@ def compare(
         changes += [Change("demote", n, "manager -> worker, Consul client") for n in demoted[::-1]]
         changes += [Change("remove", n, _REMOVAL_STEPS) for n in workers[::-1]]
         changes += [Change("remove", n, f"demote, {_REMOVAL_STEPS}") for n in managers[::-1]]
-        for n in leaving:  # A new node with the same name must not inherit them.
+        for n in leaving:  # A new node with the same name must not inherit these settings.
             after = after.with_availability(n, "active").with_labels(n, {})
     for machine, spec in planned.items():
         state = states.get(machine)

@@ -26,7 +26,7 @@ from provision.runner.run import run
 from provision.transport.session import Sessions
 
 TASK_TIMEOUT = 3600.0
-"""Seconds after which a task fails on a node that has not finished it, because other nodes wait."""
+"""Timeout per task in seconds, so that one stuck node does not block the others forever."""
 CONTROLLER_FILES = (
     "consul_tls_files",
     "docker_tls_clients",

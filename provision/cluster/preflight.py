@@ -17,7 +17,7 @@ from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
 
 Lacking = Mapping[tuple[kernel.Feature, ...], Sequence[str]]
-"""The names of the nodes whose kernel lacks the same features."""
+"""Maps each set of missing kernel features to the names of the nodes that lack them."""
 
 
 def lacking_features(view: ClusterView, *, elsewhere: bool = False) -> Lacking:
@@ -72,7 +72,7 @@ def warn(store: ClusterStore, view: ClusterView, say: Progress) -> None:
 
 
 def checks(workspace: Path, name: str) -> list[Check]:
-    """Return the checks of `provision doctor` for nodes with another kernel than this machine's."""
+    """Return the checks of `provision doctor` for nodes that do not share this machine's kernel."""
     if name not in ClusterStore.names(workspace):
         return []
     cluster = Cluster.open(workspace, name)

@@ -76,7 +76,7 @@ def read_project_file(folder: Path) -> ProjectFile:
     if document is None:
         return ProjectFile(exists=True)
     _validate(document, json.loads(SCHEMA.read_text(encoding="utf-8")), Location(FILE), "")
-    # Values with a location cannot be written to the cluster's state.
+    # Parse it again, because values with source locations cannot be saved in the cluster's state.
     values = plain_yaml(text, FILE)
     shape = {key: values[key] for key in _SHAPE if key in values}
     consul, swarm = dict(values.get("consul", {})), dict(values.get("swarm", {}))
@@ -103,7 +103,7 @@ def read_project_file(folder: Path) -> ProjectFile:
 
 
 def _with_services(networks: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the networks with the attachable network ``services``, which checks need."""
+    """Return the networks plus the attachable network ``services``, which checks need."""
     by_name = {network["name"]: network for network in networks}
     by_name["services"] = {"name": "services", "attachable": True, **by_name.get("services", {})}
     return list(by_name.values())
@@ -121,7 +121,7 @@ def stored_variables(store: ClusterStore) -> dict[str, Any]:
 
 
 def _validate(value: Any, schema: Any, at: Location | None, path: str) -> None:
-    """Compare a value with the parts of JSON Schema that ``provision.schema.json`` uses."""
+    """Validate a value against a schema. Only a subset of JSON Schema is supported."""
     name = path or "the file"
     at = location_of(value) or at
     if "enum" in schema and value not in schema["enum"]:

@@ -25,7 +25,8 @@ def declare(options: Mapping[str, Any], present: Shape | None, cluster: str) -> 
         present: the cluster's present shape; None if no machine exists.
 
     Raises:
-        UsageError: a release or node does not exist, or an existing machine has another release.
+        UsageError: a release or node does not exist, or an existing machine has a different
+            release.
     """
     shape_options = dict(options)
     release_of_new_nodes = shape_options.pop("release", None)
@@ -60,7 +61,7 @@ def declare(options: Mapping[str, Any], present: Shape | None, cluster: str) -> 
 
 
 def with_release(shape: Shape, cluster: str, node: str, text: str) -> Shape:
-    """Return the shape with another release for a node whose machine is created again.
+    """Return the shape with a new release for a node that is being replaced.
 
     Raises:
         UsageError: the release does not exist, or the node is a named machine.

@@ -35,9 +35,9 @@ def replace(
         node: the name or number of the node.
         output: shows the progress.
         approve: called before anything changes, with a list of the data that will be deleted. It
-            raises an error to refuse that.
+            raises an error to cancel the replacement.
         force: replace the node even if it does not answer.
-        wait: seconds for its tasks to run on other nodes.
+        wait: seconds to wait for its tasks to run on other nodes.
         release: the Debian release of the new machine. None keeps the present one.
 
     Raises:

@@ -52,14 +52,14 @@ def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
 
     Parameters:
         texts: each one is a destination for OpenSSH, ``[user@]host[:port]``, or the path of an
-            inventory. A destination gets the server's host name, and a host of an inventory keeps
-            its name from there.
+            inventory. A server given as a destination is named after its host name. A host from an
+            inventory keeps its inventory name.
 
     Raises:
-        UsageError: a text is neither a destination nor an inventory, or two servers have the same
-            name.
+        UsageError: an argument is neither a destination nor an inventory, or two servers have the
+            same name.
         MachineError: OpenSSH cannot log in to a server.
-        InventoryError: the inventory is wrong.
+        InventoryError: the inventory is not valid.
     """
     with ThreadPoolExecutor(max_workers=16) as pool:
         servers = [server for group in pool.map(_read_text, texts) for server in group]
@@ -131,7 +131,7 @@ def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
 
 
 def _read_text(text: str) -> list[tuple[str, dict[str, str]]]:
-    """Return the name and the driver options of each server in a text."""
+    """Return the name and the driver options of each server in a destination or inventory."""
     if Path(text).exists():
         servers = list(_from_inventory(text))
         if not servers:

@@ -36,10 +36,10 @@ class Shape:
         subnet: the cluster's network in CIDR notation; None lets the driver choose.
         image: node image or box; None for the driver's default.
         releases: maps the numbers of nodes that do not use ``image`` to Debian codenames.
-        named: machines with other names. They come after the numbered ones.
+        named: machines with custom names. They come after the numbered ones.
         insecure_consul: run Consul without TLS and ACLs, for throw-away labs.
         numbers: the N of each machine ``CLUSTER-node-N``, in order; empty for 1 to ``nodes``.
-        leaders: indexes of the managers; empty for the first machines.
+        leaders: indexes of the managers; empty if the first machines are the managers.
         availability: maps nodes to ``drain`` or ``pause``. Others are active.
         labels: maps nodes to their labels in the swarm.
         drain_managers: run no tasks on managers.
@@ -68,7 +68,7 @@ class Shape:
         object.__setattr__(self, "named", named)
         object.__setattr__(self, "numbers", tuple(self.numbers))
         object.__setattr__(self, "leaders", tuple(self.leaders))
-        # The keys are text in the state file, because JSON has no other keys.
+        # The keys are text in the state file, because JSON only allows string keys.
         releases = {int(index): name for index, name in self.releases.items()}
         releases = {index: name for index, name in releases.items() if index in self.counted}
         object.__setattr__(self, "releases", releases)
@@ -149,14 +149,14 @@ class Shape:
         return self._led_by([number for number in self.indexes if number in leaders])
 
     def with_availability(self, name: str, availability: str) -> Shape:
-        """Return the shape with another availability of a node: active, pause or drain."""
+        """Return the shape with a node's availability set to active, pause or drain."""
         changed = {node: value for node, value in self.availability.items() if node != name}
         if availability != "active":
             changed[name] = availability
         return dataclasses.replace(self, availability=changed)
 
     def with_labels(self, name: str, labels: Mapping[str, str]) -> Shape:
-        """Return the shape with these labels of a node, instead of its present ones."""
+        """Return the shape with a node's labels replaced."""
         changed = {node: value for node, value in self.labels.items() if node != name}
         if labels:
             changed[name] = dict(labels)
@@ -165,7 +165,7 @@ class Shape:
     def _reshaped(
         self, numbers: Sequence[int], named: Sequence[Named], managers: int | None
     ) -> Shape:
-        """Return the shape with other machines.
+        """Return the shape with a different set of machines.
 
         Present managers keep their role. If more are needed, the first workers become managers.
 
@@ -258,7 +258,7 @@ class Shape:
 
 
 def default_managers(nodes: int) -> int:
-    """Return the number of managers for a number of nodes."""
+    """Return the default number of managers for a number of nodes."""
     return 3 if nodes >= 3 else 1
 
 
@@ -323,14 +323,14 @@ class Named:
 
 
 def to_named(entry: Named | Mapping[str, Any]) -> Named:
-    """Return a machine as ``Named``, also from the data in the state file."""
+    """Convert an entry of the state file to ``Named``, unless it already is one."""
     if isinstance(entry, Named):
         return entry
     return Named(**{**entry, "tls_sans": tuple(entry.get("tls_sans", ()))})
 
 
 def add_named(present: Sequence[Named], new: Sequence[Named]) -> tuple[Named, ...]:
-    """Add machines, or replace those with the same name. These keep their index."""
+    """Add machines, or replace those with the same name. A replaced machine keeps its index."""
     named = {entry.name: entry for entry in present}
     next_index = max((entry.index for entry in present), default=FIRST_NAMED_INDEX - 1) + 1
     for entry in new:

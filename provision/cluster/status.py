@@ -24,7 +24,7 @@ from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, N
 from provision.verify.nodes import UnreachableNodes
 
 MISSING, SILENT = "not installed", "no answer"
-"""Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` instead of a version."""
+"""Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` when the version is unknown."""
 
 CHECKS_AT_ONCE = 8
 
@@ -150,7 +150,7 @@ def repair(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, s
 
     With several problems, this is the command for the one that has to be repaired first.
     ``bootstrap`` starts stopped services and joins nodes again. No command repairs a full disk, a
-    wrong clock, a late renewal, or the services of users.
+    wrong clock, an overdue certificate renewal, or users' own services.
 
     Parameters:
         failed: the names of the failed checks, such as ``swarm.nodes``.
@@ -236,7 +236,7 @@ def status(workspace: Path, name: str) -> Status:
     cluster = Cluster.open(workspace, name)
     rows = node_rows(cluster)
     running = any(row.state == "running" for row in rows)
-    # Without a retry, so that `status` connects to each node only once.
+    # Never retry, so that `status` connects to each node only once.
     unreachable = note_stopped(rows, UnreachableNodes(retry=math.inf))
     checks: Sequence[CheckStatus] = ()
     with ExitStack() as opened:
@@ -264,7 +264,7 @@ def status(workspace: Path, name: str) -> Status:
 
 
 def note_stopped(rows: Sequence[NodeStatus], unreachable: UnreachableNodes) -> UnreachableNodes:
-    """Record the nodes whose machines do not run, so that no check waits for them."""
+    """Record the nodes whose machines are not running, so that no check waits for them."""
     for row in rows:
         if row.state != "running":
             unreachable.note(row.name, f"its machine is {row.state}")

@@ -102,7 +102,7 @@ class Expiry:
 
     Parameters:
         subject: the machine, or a description such as "the client".
-        days: the remaining days. The number is negative after the expiration.
+        days: the remaining days. The number is negative if the certificate has expired.
         misses: addresses or names of the machine that are not in the certificate.
     """
 
@@ -136,8 +136,8 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
     Playbooks copy them to the nodes.
 
     Parameters:
-        renew: machines that get a new certificate in any case.
-        renew_client: create a new authority, and therefore new certificates for all.
+        renew: machines that get a new certificate even if theirs is still valid.
+        renew_client: create a new authority, and reissue all certificates.
 
     Raises:
         UsageError: the key of the authority is lost.
@@ -185,7 +185,7 @@ def forget(store: ClusterStore, machine: str) -> None:
 
 
 def expiries(cluster: Cluster) -> list[Expiry]:
-    """Return the expiration of the certificates of the authority, the client and each machine."""
+    """Return when the CA, client and machine certificates expire."""
     files = TlsFiles.of(cluster.store)
     expirations = []
     for subject, paths in (("the authority", files.authority), ("the client", files.client)):

@@ -76,7 +76,7 @@ class Up:
 
     Parameters:
         machines: maps each machine's name to ``created``, ``adopted``, ``started`` or ``running``.
-        joined: names of the nodes that are in the swarm already, in their role.
+        joined: names of the nodes that are already in the swarm with their declared role.
         seconds: the duration of each phase.
     """
 
@@ -103,7 +103,7 @@ def up(
     """Create missing machines, and install Docker and Consul on all nodes.
 
     The state is saved after each machine. Run the command again to continue after an interruption,
-    or with another number of nodes to resize the cluster.
+    or with a different number of nodes to resize the cluster.
 
     Parameters:
         options: nodes, managers, cpus, memory (MiB), disk (GiB), subnet, image, release,
@@ -181,7 +181,7 @@ def prepare_image(work: Work, output: PhaseOutput) -> None:
 
 
 def create_machines(work: Work, output: PhaseOutput) -> None:
-    """Create or start machines that do not run, and issue the certificates of all nodes."""
+    """Create or start machines that are not running, and issue the certificates of all nodes."""
     names = create_missing(work.cluster, work.specs, output.say)
     servers = {entry.name for entry in work.cluster.shape.named if entry.driver == "static"}
     stopped = work.plan.nodes("start")

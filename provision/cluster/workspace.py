@@ -1,4 +1,4 @@
-"""Find the folder with the state of a cluster, and refuse one that somebody else has prepared.
+"""Find a cluster's state folder, and refuse folders that somebody else may have written to.
 
 Clusters belong to the user, so their state is in the user's state folder. A project can keep its
 own clusters in a folder ``.provision``.
@@ -108,7 +108,7 @@ def _known_projects() -> list[Path]:
 
 
 def _remember_project(folder: Path) -> None:
-    """Save the path of a project's state folder, so that other folders can use its clusters."""
+    """Save the path of a project's state folder, so that its clusters can be used from anywhere."""
     if folder in _known_projects():
         return
     file = user_folder() / _PROJECTS
@@ -182,7 +182,7 @@ def _user_name(number: int) -> str:
 
 
 def pending_handlers_file(sources: Sequence[str]) -> Path:
-    """Return the file with the notified handlers of an inventory that have not run yet.
+    """Return the file that records an inventory's pending handlers: notified, but not run yet.
 
     For a cluster, it is next to the inventory, so that both are removed together.
     """

@@ -27,7 +27,7 @@ class ConsulTokens:
 
     @property
     def operator(self) -> str:
-        """The token that allows everything except ACLs, and snapshots because they contain ACLs."""
+        """The token that allows everything except ACLs and snapshots, which contain ACLs."""
         return self._token("operator")
 
     def agent(self, node: str) -> str:

@@ -22,7 +22,7 @@ from provision.verify.checks.base import (
 )
 
 COMMAND_TIMEOUT = 60.0
-"""Seconds for one command."""
+"""Timeout in seconds for one command."""
 
 RETRY_INTERVAL = 10.0
 """Seconds until an unreachable node is tried again, because it may be reachable by then."""
@@ -111,8 +111,8 @@ class AgentNodes:
         targets: connection details of each node, by name.
         sessions: sessions to the nodes; the caller closes them.
         unreachable: nodes that are known to be unreachable.
-        more_sessions: opens further sessions, see NodeSessions; the caller closes them. None if
-            requests may wait until earlier ones have ended.
+        more_sessions: opens further sessions, see NodeSessions; the caller closes them. With None,
+            each request waits for the previous one.
     """
 
     def __init__(

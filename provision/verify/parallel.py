@@ -1,4 +1,4 @@
-"""Run checks in parallel, before pytest needs their results one after another."""
+"""Run checks in parallel in the background, while pytest collects their results one by one."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ class ParallelChecks:
     """Runs checks of the whole cluster in threads.
 
     Parameters:
-        settle: seconds that all checks together may wait until they pass.
-        prepare: called before a slow check runs; returns why it cannot run.
+        settle: total seconds to wait for all checks to pass.
+        prepare: called before a slow check runs; returns findings that prevent it from running.
     """
 
     def __init__(

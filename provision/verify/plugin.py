@@ -18,7 +18,7 @@ from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
 from provision.verify.results import CheckResult, area_of, result_of_import, result_of_test
 
 CLEANUP_TIMEOUT = 15.0
-"""Seconds for checks to remove what they created after an interruption."""
+"""Seconds to wait for checks to clean up after an interruption."""
 
 SUITE = Path(__file__).parent / "suite"
 

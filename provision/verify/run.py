@@ -19,7 +19,7 @@ from provision.verify.results import CheckResult
 AREAS = ("machine", "docker", "consul", "swarm")
 
 SETTLE_TIMEOUT = 30.0
-"""Seconds that all checks together may wait until they pass. Elections are not faults, and
+"""Total seconds to wait for all checks to pass. Elections are not faults, and
 autopilot reports a restarted server as healthy only after ten seconds."""
 
 
@@ -50,7 +50,7 @@ def verify(
 
     Parameters:
         cluster: the cluster's name, for reports.
-        prepare: called before a check that starts containers; returns why it cannot run.
+        prepare: called before a check that starts containers; returns findings that block it.
         started: called with the number of checks per area before they run.
         report: called with each result.
         keyword: pytest's ``-k`` expression.
@@ -112,7 +112,7 @@ def _arguments(
         *("-p", "no:cacheprovider"),
         *("-p", "no:terminal"),
         *("-p", "no:warnings"),
-        *("-p", "no:unraisableexception"),  # collects garbage ten times, to warn about it
+        *("-p", "no:unraisableexception"),  # it would run ten garbage collections
         *("-p", "no:pytest11.testinfra"),  # VerifyPlugin provides `host`
         "--import-mode=importlib",
     ]

@@ -74,7 +74,7 @@ def _refuse(ctx: click.Context, param: click.Parameter, value: Any) -> None:
 
 
 def _unsupported_options(function: F) -> F:
-    """Accept the unsupported options of docker-machine, to refuse them with a reason."""
+    """Add docker-machine's unsupported options as hidden options that fail with an explanation."""
     for name in _UNSUPPORTED:
         function = click.option(
             name, is_flag=name in _FLAGS, hidden=True, expose_value=False, callback=_refuse

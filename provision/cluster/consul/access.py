@@ -96,7 +96,7 @@ def run_consul(
     management: bool = False,
     stdin: BinaryIO | None = None,
 ) -> int:
-    """Run the program consul on a node, and return its exit code.
+    """Run `consul` on a node, and return its exit code.
 
     Parameters:
         stdin: the standard input of consul.

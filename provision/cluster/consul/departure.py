@@ -13,10 +13,10 @@ from provision.verify.checks import consul_api
 from provision.verify.checks.base import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 
 REMOVAL_TIMEOUT = 90.0
-"""Seconds until the other nodes have no entry of a node that has left."""
+"""Seconds to wait for the other nodes to drop their entries for a node that has left."""
 
 STOP_TIMEOUT = 60.0
-"""Seconds until an agent that leaves has stopped."""
+"""Seconds to wait for a leaving agent to stop."""
 
 
 def quorum(view: ClusterView) -> Quorum | None:
@@ -81,7 +81,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
 
 
 def forget_raft(work: Operation, node: Node) -> None:
-    """Remove the raft data of a former server. With old data, it could not be a server again."""
+    """Remove a former server's raft data, which would prevent it from becoming a server again."""
     work.run(node, f"rm -rf {data_directory(work.cluster, node)}/raft")
 
 
@@ -99,7 +99,7 @@ class _Entry(NamedTuple):
 
 
 def _remaining_entries(view: ClusterView, server: Node, node: Node) -> list[_Entry]:
-    """Return the entries of a node that a server still has. No answer counts as an entry."""
+    """Return a server's remaining entries for a node, or a placeholder if it does not answer."""
     try:
         return list(_entries(view, server, node))
     except NoAnswer as error:
@@ -127,7 +127,7 @@ def _entries(view: ClusterView, server: Node, node: Node) -> Iterator[_Entry]:
 
 
 def _stop_agent(work: Operation, node: Node) -> None:
-    """Let a node's agent leave, and wait until it has stopped. It may not run at all."""
+    """Tell a node's agent to leave, if it is running, and wait until it has stopped."""
     view = work.view
     consul_api.request(view, node, "/v1/agent/leave", method="PUT")
     deadline = time.monotonic() + STOP_TIMEOUT

@@ -29,7 +29,7 @@ class Loss:
     lost: Sequence[tuple[Node, str]]
 
     def lines(self) -> list[str]:
-        """Return a description, so that the user can decide."""
+        """Return the summary that is shown before the confirmation prompt."""
         kept = ", ".join(node.name for node, _ in self.survivors)
         lines = [f"kept: the data of {kept}"]
         lines += [f"discarded: {node.name} ({reason})" for node, reason in self.lost]

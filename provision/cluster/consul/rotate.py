@@ -1,6 +1,6 @@
 """Replace Consul's gossip key, tokens and certificates while it runs.
 
-The old ones stay valid until all nodes have the new ones.
+The old secrets stay valid until all nodes have the new ones.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
         work.settle()
         return
     # The first certificate in ca.pem belongs to the authority that signs. The new authority is
-    # saved in separate files, so that the next run after an interruption uses it, too.
+    # saved in separate files, so that it is reused if the rotation is interrupted and run again.
     next_authority = files.directory / "next-ca.pem", files.directory / "next-ca-key.pem"
     new = files.read(next_authority)
     if new is None:
@@ -118,7 +118,7 @@ def every_secret(work: ConsulOperation) -> None:
     Tokens that provision did not create stay valid, because programs may use them. The output lists
     them.
     """
-    # Replace the certificates first, because the old management token is useless without one.
+    # Replace the certificates first: without a valid one, the old management token is useless.
     certs(work, authority=True)
     tokens(work)
     gossip(work)

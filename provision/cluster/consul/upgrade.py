@@ -18,14 +18,14 @@ def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str,
     """Install and restart Consul on one node after another, and return the version of each node.
 
     A snapshot is saved in the cluster's directory first. Nodes that run the requested version are
-    skipped, so the next run after an interruption continues.
+    skipped, so an interrupted upgrade can be resumed.
 
     Parameters:
         variables: variables of the role consul, such as consul_source and consul_version.
 
     Raises:
         UsageError: the requested version is older than a running one.
-        MachineError: Consul is not healthy before the upgrade or after one of the nodes.
+        MachineError: Consul is not healthy before the upgrade or after a node was upgraded.
     """
     requested = str(variables.get("consul_version") or "")
     work.require(consul.checks(work.cluster.consul))

@@ -77,7 +77,7 @@ class DrillRun:
     """A running drill: the cluster, a clock, and the results so far.
 
     Parameters:
-        view: asks the nodes.
+        view: provides access to the nodes.
         sessions: the connections that ``view`` uses.
         on_moment: called with everything that happens, as it happens.
         target: the node that the user wants to disturb. None lets the drill choose.
@@ -206,7 +206,7 @@ class DrillRun:
     def disconnect(self, node: Node) -> None:
         """Close the connection to a node that goes down.
 
-        A machine that loses power does not close its connections, so requests would wait long.
+        A machine that loses power does not close its connections, so requests would hang.
         """
         self.sessions.reset(self.cluster.targets()[node.name])
 
@@ -241,16 +241,16 @@ class Drill:
 class Fault:
     """A fault on one node.
 
-    The drill repairs it, or else ``DrillRun.cleanup``. If the controller dies or loses the node, a
-    timer on the node repairs it.
+    If the drill does not repair it, ``DrillRun.cleanup`` does. If provision is killed or cannot
+    reach the node, a timer on the node repairs it.
 
     Parameters:
         cause: a shell script that causes the fault.
         repair: a shell script that repairs it. It may run several times.
 
     Attributes:
-        began: when the command was sent, in seconds since the drill began. Its answer may arrive a
-            second later on a busy machine, and recoveries would look faster than possible.
+        began: when the command was sent, in seconds since the drill began. The reply can take a
+            second on a busy machine, so measuring from it would understate recovery times.
     """
 
     def __init__(self, run: DrillRun, node: Node, cause: str, repair: str) -> None:

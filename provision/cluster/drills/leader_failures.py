@@ -31,7 +31,7 @@ def _kill_consul_leader(run: DrillRun) -> None:
     leader = require_leader(consul_leader, view, view.servers[0], "Consul")
     others = [server for server in view.servers if server != leader]
     minimum = minimum_times.consul_election(view, others[0])
-    # SIGKILL prevents a handover. The stop afterwards prevents that systemd restarts the agent.
+    # SIGKILL prevents a handover. Stopping the unit keeps systemd from restarting the agent.
     kill = "systemctl kill -s SIGKILL consul; systemctl stop consul"
     fault = Fault(run, leader, kill, "systemctl start consul")
     run.note(f"{leader.name}, the leader of Consul: agent killed")

@@ -79,7 +79,7 @@ def choose_follower(run: DrillRun) -> Node:
 
 
 def require_others(view: ClusterView, node: Node) -> None:
-    """Raise UsageError if the cluster does not work without a node."""
+    """Raise UsageError if the cluster cannot work without this node."""
     if len(view.nodes) < 2:
         raise UsageError(
             "this drill makes a node unavailable, but the cluster has only one node",

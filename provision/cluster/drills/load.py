@@ -16,10 +16,10 @@ from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, N
 from provision.verify.checks.workload import Workload, remove_labelled
 
 LABEL = "provision.drill"
-"""The label of the services of drills."""
+"""The label of the services that drills create."""
 
 START_TIMEOUT = 180.0
-"""Seconds to wait until the service runs, on slow machines."""
+"""Seconds to wait for the service to start. This allows for slow machines."""
 
 RECOVERY_TIMEOUT = 180.0
 """Seconds to wait for each check after the repair. Consul's autopilot and the swarm report a server
@@ -124,7 +124,7 @@ class Service:
 
     @property
     def checks(self) -> tuple[Check, ...]:
-        """Return the checks that nothing was lost."""
+        """Return the checks that confirm nothing was lost."""
         replicas = f"exactly {self.replicas} replicas run and reach each other"
         identity = "the swarm and its nodes have the same IDs as before"
         return (

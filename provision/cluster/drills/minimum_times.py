@@ -36,7 +36,7 @@ _MISSED_HEARTBEATS = 3
 https://github.com/moby/swarmkit/blob/master/manager/dispatcher/dispatcher.go"""
 
 _MISSED_BY_NEW_LEADER = 2 * _MISSED_HEARTBEATS
-"""The same for a new leader and a node that it has not heard from:
+"""The number of heartbeats that a new leader waits for if it has not heard from a node yet:
 https://github.com/moby/swarmkit/blob/master/manager/dispatcher/nodes.go"""
 
 

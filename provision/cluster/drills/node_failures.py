@@ -114,7 +114,7 @@ def _wait_until_back(run: DrillRun, node: Node) -> tuple[float, float]:
     """Wait until a node works again.
 
     Returns:
-        The seconds after which the swarm and Consul reported it as healthy, since the drill began.
+        When the swarm and Consul each reported it as healthy, in seconds since the drill began.
     """
     run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
     ready = run.note(f"all managers report {node.name} as ready")
@@ -166,7 +166,7 @@ def _boot_id(run: DrillRun, node: Node) -> str:
 _CHAIN = "PROVISION-DRILL"
 
 # The node itself drops packets to and from other nodes, so that SSH from this machine still works.
-# -w waits until Docker has finished its own changes of the rules.
+# -w waits until Docker has finished changing its own rules.
 _ISOLATE = f"""
 iptables -w -N {_CHAIN}
 for peer in {{peers}}; do
@@ -338,7 +338,7 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
 
 
 def _followers_first(view: ClusterView) -> list[Node]:
-    """Return the followers, then the leaders, so that each leadership changes only once."""
+    """Return the followers, then the leaders, so that each leader changes only once."""
     leaders = [
         consul_leader(view, view.servers[0]),
         swarm_leader(view, view.managers[0]),

@@ -26,7 +26,7 @@ OPT_IN_VALUE = "allowed"
 """The value that the variable ``drills`` must have on every node."""
 
 RETRY_INTERVAL = 0.5
-"""Seconds until the next request to a node that did not answer. Drills measure its return."""
+"""Seconds before an unreachable node is retried. It is short, because drills time the recovery."""
 
 _TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
@@ -54,8 +54,8 @@ def run_drills(
         node: the node to disturb. None lets each drill choose.
 
     Raises:
-        UsageError: the cluster or node does not exist, the cluster does not allow drills, or a
-            drill selects its node itself.
+        UsageError: the cluster or node does not exist, the cluster does not allow drills, or
+            ``node`` is given for a drill that chooses its own node.
         MachineError: the cluster is not healthy, or did not recover in time. The fault is repaired.
     """
     observer = observer or Observer()

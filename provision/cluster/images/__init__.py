@@ -1,4 +1,4 @@
-"""Create images and bring them to nodes.
+"""Create images and distribute them to nodes.
 
 ``pack`` and ``programs`` create images from files. ``source`` finds existing images, and ``push``
 copies them to nodes. ``registry`` runs a registry in the cluster, and ``bake`` creates the images

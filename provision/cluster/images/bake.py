@@ -52,8 +52,8 @@ SOFTWARE_VARIABLES = (
     "consul_supported_systems",
     "consul_supported_architectures",
 )
-"""The variables that select the software of the install playbook. An image depends only on them.
-Other variables may be secrets, and are applied on each node."""
+"""The variables that select which software is installed. Other variables do not affect the image:
+they may be secrets, so they are applied on each node."""
 
 _SOURCES = (
     ("playbooks", "install.yml"),
@@ -191,7 +191,7 @@ def remove_abandoned(workspace: Path | None = None) -> None:
     """Remove temporary nodes, except those of running processes."""
     workspace = workspace or cache_directory() / "bake"
     for name in ClusterStore.names(workspace):
-        with suppress(ProvisionError):  # The node is in use, or the next run removes it.
+        with suppress(ProvisionError):  # The node may be in use. The next run tries again.
             down(workspace, name, say=lambda machine, line: None)
 
 

@@ -32,7 +32,7 @@ class Settings:
     """The configuration of an image's containers.
 
     Parameters:
-        ports: the ports for documentation, such as ``80/tcp``.
+        ports: the exposed ports, such as ``80/tcp``.
     """
 
     entrypoint: Sequence[str] = ()
@@ -44,7 +44,7 @@ class Settings:
     labels: Mapping[str, str] = field(default_factory=dict)
 
     def config(self) -> dict[str, Any]:
-        """Return the settings as in the Engine's API."""
+        """Return the settings in the format of the Engine's API."""
         path = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         has_path = any(line.startswith("PATH=") for line in self.environment)
         ports = [port if "/" in port else f"{port}/tcp" for port in self.ports]
@@ -80,7 +80,7 @@ def pack(name: str, tree: Tree, settings: Settings, archive: Path) -> str:
                 tree.write(layer)
                 identity = _write(full_name(name), layer, settings, file)
                 file.close()
-                # Temporary files are private. Use the permissions of other new files.
+                # Temporary files are private. Apply the default permissions instead.
                 mask = os.umask(0)
                 os.umask(mask)
                 Path(file.name).chmod(0o666 & ~mask)
@@ -169,7 +169,7 @@ class Tree:
         return sum(path.stat().st_size for path in self.files.values() if not path.is_symlink())
 
     def write(self, file: IO[bytes]) -> None:
-        """Write a tar archive. It is sorted and has no times, so that it is reproducible."""
+        """Write a tar archive. It is sorted and has no timestamps, so it is reproducible."""
         entries = {**self._file_entries(), **self._generated_entries()}
         with tarfile.open(fileobj=file, mode="w", format=tarfile.GNU_FORMAT) as archive:
             for folder in sorted(set(_parents(entries))):

@@ -22,7 +22,7 @@ _OMITTED_FOLDERS = ("usr/share/doc", "usr/share/man", "usr/share/lintian", "usr/
 
 
 def add_program(tree: Tree, program: Path, target: str) -> None:
-    """Add a program of this machine and its libraries.
+    """Add a program from this machine and its libraries.
 
     Raises:
         UsageError: the program or one of its libraries does not exist.
@@ -65,11 +65,11 @@ def add_package(tree: Tree, package: str, folder: Path) -> None:
 
 
 def add_wheel(tree: Tree, project: str, folder: Path) -> None:
-    """Add the binary programs of a Python project's wheel to /usr/local/bin.
+    """Add the executables in a Python project's wheel to /usr/local/bin.
 
     Raises:
         MachineError: pip cannot download the wheel.
-        UsageError: the wheel has no binary programs.
+        UsageError: the wheel has no executables.
     """
     command = [sys.executable, "-m", "pip", "-q", "--disable-pip-version-check", "download"]
     command += ["--no-deps", "--only-binary", ":all:", "-d", str(folder), project]

@@ -20,7 +20,7 @@ from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 
 Say = Callable[[str, str], None]
-"""Shows progress, given a node or "" and a line. Any thread may call it."""
+"""Shows a line of progress. It takes a node's name (or "") and the line, and is thread-safe."""
 
 _PROGRESS_INTERVAL = 3.0
 """Seconds between lines of progress."""
@@ -196,7 +196,7 @@ def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, say: Say) 
     began = time.monotonic()
     try:
         with engine_errors(node):
-            # The Engine answers after it has unpacked the images, which may take long.
+            # The Engine answers after it has unpacked the images, which may take a long time.
             names = load(engine.waiting(), cast(Any, pipe))
             if source.images and not has_images(engine, source):
                 loaded = ", ".join(names) or "nothing"
@@ -224,7 +224,7 @@ def _show_progress(fanout: Fanout, size: int, finished: threading.Event, say: Sa
 _MAX_BUFFERED_CHUNKS = 16
 """The number of chunks that a pipe can buffer."""
 _POLL_INTERVAL = 0.2
-"""Seconds after which a thread that waits checks whether the other end still works."""
+"""Seconds after which a waiting thread checks whether the other end still works."""
 
 
 class Pipe:

@@ -110,7 +110,7 @@ def run(
     """Run the registry. This first copies the default image to the registry's node.
 
     Parameters:
-        node, host, port, image: new values of the registry. None keeps the present value.
+        node, host, port, image: new settings for the registry. None keeps the present value.
 
     Raises:
         UsageError: the node does not exist.

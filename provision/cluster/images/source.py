@@ -82,7 +82,7 @@ def image_sources(cluster: Cluster, texts: Sequence[str]) -> list[ImageSource]:
         texts: names, IDs, or paths of archives.
 
     Raises:
-        UsageError: a text is neither a file nor an image.
+        UsageError: an argument is neither a file nor an image.
     """
     files = [text for text in texts if Path(text).is_file()]
     sources = [archive_source(Path(file)) for file in files]
@@ -114,7 +114,7 @@ def source_on_managers(cluster: Cluster, name: str) -> ImageSource | None:
     """Return an image on a manager of the cluster, or None if no manager that answers has it.
 
     This ignores workers, because a compromised worker could send its own programs to other nodes.
-    Managers can start any container on any node in any case.
+    Managers are trusted, because they can already start any container on any node.
     """
     for node in cluster.nodes:
         if node.swarm != "manager":

@@ -33,11 +33,11 @@ class MachineOptions:
 
     Parameters:
         driver: the name of a driver. None or ``auto`` selects the cluster's driver.
-        cpus, memory, disk: the number of CPUs, MiB and GiB. None means the driver's default.
+        cpus, memory, disk: CPU count, memory in MiB, and disk size in GiB. None uses the default.
         options: options of the driver for this machine.
         tls_sans: additional names and addresses for the certificate.
         engine: variables of the role docker for this machine.
-        rename: change the host name of an existing server to this name.
+        rename: change the host name of an existing server to ``name``.
     """
 
     name: str
@@ -62,10 +62,10 @@ def create(
 ) -> ClusterMachine:
     """Create a machine or use an existing server, and install Docker with TLS.
 
-    Another call completes or repairs the machine.
+    Calling this again completes or repairs the machine.
 
     Raises:
-        UsageError: the name is in use or not valid, or the machine exists with another size.
+        UsageError: the name is in use or not valid, or the machine exists with different settings.
         MachineError: the machine could not be created, or Docker could not be installed. Run the
             same command again to continue.
     """

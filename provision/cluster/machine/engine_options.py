@@ -8,7 +8,7 @@ from typing import Any
 from provision.errors import UsageError
 from provision.located import plain_yaml
 
-# Options of dockerd that have another name in daemon.json, because they accept several values
+# Options of dockerd that have a different name in daemon.json, because they accept several values
 # https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file
 _LISTS = {
     "label": "labels",

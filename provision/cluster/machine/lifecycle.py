@@ -29,7 +29,7 @@ def start(
     A machine whose address has changed gets a new certificate.
 
     Raises:
-        MachineError: some machines did not start. The others run.
+        MachineError: some machines did not start. The others are running.
     """
     for group in by_cluster(machines):
         if stop_first:

@@ -1,4 +1,4 @@
-"""Print environment variables that point `docker` at a machine, in the syntax of each shell."""
+"""Format environment variables that point `docker` at a machine, in the syntax of each shell."""
 
 from __future__ import annotations
 

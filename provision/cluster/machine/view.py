@@ -1,4 +1,4 @@
-"""`provision machine ls`, `status` and `inspect`: show machines, also with Go templates."""
+"""`provision machine ls`, `status` and `inspect`: show machines, optionally with Go templates."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ STATES = {
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A machine, with the fields of docker-machine's templates and ``Cluster``.
+    """A row of `machine ls`. It has docker-machine's template fields, plus ``Cluster``.
 
     Swarm and ActiveSwarm describe the former classic Swarm, so they are always empty and false.
     """
@@ -73,7 +73,7 @@ def rows(machines: Sequence[ClusterMachine], *, timeout: float) -> list[Row]:
     """Return the rows of machines. Their Engines are asked in parallel.
 
     Parameters:
-        timeout: seconds for each Engine.
+        timeout: seconds to wait for each Engine.
     """
     if not machines:
         return []

@@ -121,7 +121,7 @@ def overview(workspace: Path, name: str, hosts: Collection[str] = ()) -> list[No
 def describe(view: ClusterView) -> list[NodeRecord]:
     """Return the declared nodes, with their state according to a manager and a Consul server.
 
-    This works without an answer, because reports also describe commands that have failed.
+    This works even if no node answers, because reports are also written for failed commands.
     """
     swarm: dict[str, Member] = {}
     services: Mapping[str, Mapping[str, int]] = {}

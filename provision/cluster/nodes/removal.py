@@ -54,7 +54,7 @@ def remove(
 
     Parameters:
         force: remove the node even if it does not answer.
-        force_cost: accept that no further failure is tolerated.
+        force_cost: continue even if the cluster loses its fault tolerance.
         wait: seconds to wait until its tasks run on other nodes.
 
     Raises:
@@ -93,7 +93,7 @@ def remove_from_clusters(
 
 
 def forget(cluster: Cluster, machine: str) -> None:
-    """Remove the files about a node on this machine, such as certificates and variables."""
+    """Remove the local files for a node, such as its certificates and variables."""
     tls.forget(cluster.store, machine)
     for path in consul_tls.files_of(cluster.store).server(machine):
         path.unlink(missing_ok=True)

@@ -37,10 +37,10 @@ def demote(work: Operation, node: Node, *, force: bool = False) -> None:
     """Make a node a worker and a Consul client.
 
     Parameters:
-        force: accept that no further failure is tolerated.
+        force: continue even if the cluster loses its fault tolerance.
 
     Raises:
-        UsageError: a quorum would be lost, or no further failure would be tolerated.
+        UsageError: the cluster would lose its quorum or its fault tolerance.
         MachineError: a step failed. Run the same command again to continue.
     """
     state = cluster_state(work)
@@ -113,11 +113,11 @@ class ClusterState:
         """Check that the quorums survive the loss of a node, and return its effects as text.
 
         Parameters:
-            force: accept that no further failure is tolerated.
+            force: continue even if the cluster loses its fault tolerance.
             doing: the change, such as ``demote n1``.
 
         Raises:
-            UsageError: a quorum would be lost, or no further failure would be tolerated.
+            UsageError: the cluster would lose its quorum or its fault tolerance.
         """
         costs = []
         for quorum in self.quorums:

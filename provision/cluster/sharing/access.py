@@ -56,7 +56,7 @@ def grant(
 ) -> AccessChange:
     """Grant a person access to all nodes, with SSH keys and a client certificate.
 
-    Another call updates the access. Docker Engines restart only if no spare authority is left.
+    Calling this again updates the grant. Docker Engines restart only if no spare authority is left.
 
     Parameters:
         ssh_keys: the person's public keys. If empty, a new key pair is created.
@@ -100,7 +100,7 @@ def revoke(
         grants = Grants(cluster.store)
         revoked = grants.find(person)
         grants.mark_revoked(revoked)
-        grants.refill()  # The Engines restart now, so the next grant needs no restart.
+        grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
         tls.ensure(cluster)
         with closing(_NodeAccess(cluster, say, subscribers)) as access:
             access.update_nodes()
@@ -189,7 +189,7 @@ def nodes_refusing(cluster: Cluster, grant: Grant) -> list[Finding]:
 
 
 def _check_nodes(cluster: Cluster, grant: Grant, *, accepted: bool) -> list[Finding]:
-    """Return a finding for each node that accepts or refuses a person against expectation."""
+    """Return a finding for each node where a person's access does not match ``accepted``."""
     files = TlsFiles.of(cluster.store)
     context = ssl.create_default_context(cafile=files.authority[0])
     context.load_cert_chain(*grant.certificate)
@@ -236,7 +236,8 @@ def _check_engine(
 def _try_certificate(address: tuple[str, int], context: ssl.SSLContext) -> tuple[bool, str]:
     """Return whether an Engine accepts a certificate, and its response.
 
-    With TLS 1.3, a client must read to learn whether its certificate was accepted.
+    With TLS 1.3, a client must read from the connection to learn whether its certificate was
+    accepted.
 
     Raises:
         OSError: the Engine does not answer.

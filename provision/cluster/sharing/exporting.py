@@ -1,4 +1,4 @@
-"""`provision cluster export`: write a cluster to an encrypted text for another user."""
+"""`provision cluster export`: export a cluster as encrypted text for another user."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from provision.machines.state import ClusterState
 
 SECRETS = "group_vars/all/secrets.yml"
 CLUSTER_KEY = "id_ed25519"
-"""The value of ``key_file`` in an export for the cluster's own key."""
+"""In an export, this value of ``key_file`` stands for the cluster's own key."""
 
 _FILES = ("id", CLUSTER_KEY, f"{CLUSTER_KEY}.pub", SECRETS)
 _FOLDERS = ("host_vars", "tls", "consul", "grants")
@@ -79,7 +79,8 @@ def _portable(state: ClusterState, cluster: Cluster | None) -> ClusterState:
     """Return the state without paths of this machine.
 
     Parameters:
-        cluster: keep references to this cluster's key. None removes them, for a person.
+        cluster: keep references to this cluster's key. Pass None to remove them from a person's
+            export.
     """
 
     def key(endpoint: Endpoint) -> Path | None:
@@ -103,7 +104,7 @@ def _portable(state: ClusterState, cluster: Cluster | None) -> ClusterState:
 
 
 def _has_own_key(endpoint: Endpoint, cluster: Cluster) -> bool:
-    """Return whether a machine accepts another key than the cluster's."""
+    """Return whether a machine uses an SSH key other than the cluster's."""
     return endpoint.key_file != cluster.store.private_key
 
 

@@ -1,7 +1,7 @@
 """`provision cluster import`: use a cluster that another workspace manages, or take it over.
 
-Only the home workspace, which exported the cluster, can change its nodes and machines. In other
-workspaces, all machines are therefore existing servers.
+Only the home workspace, which exported the cluster, can change its nodes and machines. Other
+workspaces therefore treat all its machines as existing servers.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def import_cluster(
 
     Parameters:
         ssh_key: the private key for logins, if the export has none.
-        take_over: make this workspace the home of the cluster, which manages its machines.
+        take_over: make this workspace the cluster's home, so that it manages the machines.
         expected: the name that the cluster must have.
 
     Raises:

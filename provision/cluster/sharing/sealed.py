@@ -30,7 +30,7 @@ MAGIC = "provision-cluster-export"
 VERSION = 1
 
 MIN_LENGTH = 12
-"""The minimum length of a passphrase. Anyone with the file can guess it offline."""
+"""The minimum length of a passphrase. Anyone with the file can try to guess it offline."""
 
 # The cost is 128 MiB and about half a second per guess. The bounds protect users from files that
 # require much more memory.
@@ -63,10 +63,10 @@ def seal(plain: bytes, passphrase: str) -> str:
 
 
 def unseal(text: str, passphrase: str) -> bytes:
-    """Decrypt a text.
+    """Decrypt the output of ``seal``.
 
     Raises:
-        DataError: the text is damaged, has another version, or is not an export.
+        DataError: the text is damaged, has an unsupported version, or is not an export.
         UsageError: the passphrase is wrong.
     """
     lines = [line.strip() for line in text.strip().splitlines()]

@@ -28,7 +28,7 @@ PREVIOUS_KEYS = "swarm_unlock_key_before"
 that were off when the key changed still need them."""
 
 PROPAGATION_TIMEOUT = 90.0
-"""Seconds until all managers have encrypted or decrypted their private keys."""
+"""Seconds to wait for all managers to encrypt or decrypt their private keys."""
 
 
 def declare(work: Operation, enabled: bool) -> None:
@@ -48,7 +48,8 @@ def declare(work: Operation, enabled: bool) -> None:
 def wait_for_managers(work: Operation, enabled: bool) -> None:
     """Save the key, and wait until the change has reached every manager that answers.
 
-    The change spreads through raft. A manager that restarts before uses the previous setting.
+    The change spreads through raft. A manager that restarts before receiving it uses the previous
+    setting.
 
     Raises:
         NoAnswer: no manager answers.
@@ -165,7 +166,7 @@ def _may_need_previous_key(view: ClusterView) -> bool:
 
 
 def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Finding]:
-    """Yield a finding if a manager's private key is not encrypted as it should be."""
+    """Yield a finding if a manager's private key does not match the autolock setting."""
     try:
         info = engine(view, node, "/info", "ask its Docker Engine")
     except NoAnswer:
@@ -183,7 +184,7 @@ def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Findi
 
 
 REJOIN_TIMEOUT = 90.0
-"""Seconds until an unlocked manager works in the swarm again."""
+"""Seconds to wait for an unlocked manager to rejoin the swarm."""
 
 _QUORUM_HINT = "run `provision status` to see whether enough managers are up for a quorum"
 
@@ -205,7 +206,7 @@ def unlock(work: Operation) -> Sequence[Node]:
     starting = [node for node in view.managers if state_of[node.name] == "pending"]
     if locked:
         saved_keys = keys(work)
-        # Unlock them in parallel. The answer needs a leader, which may need several managers.
+        # Unlock in parallel: each request waits for a leader, and the election needs a quorum.
         if failures := view.for_each(locked, lambda node: _unlock(view, node, saved_keys)):
             raise MachineError(f"cannot unlock: {'; '.join(map(str, failures))}")
     if locked or starting:
@@ -256,7 +257,7 @@ def _missing_nodes(view: ClusterView, awaited: Sequence[Node]) -> Iterator[Findi
         return
     for member in members(view, answering_manager(view)):
         if member.id not in identities:
-            # The state is unknown until the node reports to a new leader, or is late to do so.
+            # The state is unknown until the node reports to a new leader, or times out.
             if member.state == "unknown":
                 yield Finding(member.name, "has not reported to the leader")
         elif member.state != "ready":

@@ -62,7 +62,7 @@ def save(
         file: the backup. An existing file is replaced after the new backup has been checked. Only
             the owner can read it.
         node: the manager. The default is one that is not the leader.
-        vault: encrypts the backup, so that ``ansible-vault`` can decrypt it.
+        vault: encrypts the backup in a format that ``ansible-vault`` can decrypt.
         running: do not stop Docker. This is only safe if the swarm has no quorum.
 
     Raises:
@@ -98,7 +98,7 @@ def new_file(cluster: Cluster) -> Path:
 
 
 def _unlock_restarted(work: SwarmOperation, node: Node) -> None:
-    """Wait until a restarted manager has started, and unlock it if it is locked."""
+    """Wait until a restarted manager is up, and unlock it if it is locked."""
     deadline = time.monotonic() + SETTLE_TIMEOUT
     while swarm_of(work.view, node).get("LocalNodeState") == "pending":
         if time.monotonic() > deadline:
@@ -176,7 +176,7 @@ _LOG = "swarm/raft/wal-v3-encrypted/"
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """The origin of a backup.
+    """The metadata of a backup.
 
     Parameters:
         cluster: the name of the cluster.
@@ -259,7 +259,7 @@ def read_backup(file: Path, vault: Vault | None = None) -> bytes:
 
 
 def describe(archive: bytes) -> About:
-    """Check a backup completely, and return its origin.
+    """Verify a whole backup, and return its metadata.
 
     Raises:
         MachineError: the backup is damaged or incomplete, or it is another kind of file.
@@ -304,7 +304,7 @@ def _parse_metadata(text: bytes) -> About:
 
 @contextmanager
 def _open_verified(file: IO[bytes]) -> Iterator[tarfile.TarFile]:
-    """Open a tar.gz for reading in order, and verify its checksum at the end."""
+    """Open a tar.gz for sequential reading, and verify its checksum at the end."""
     with gzip.GzipFile(fileobj=file) as plain:
         with tarfile.open(fileobj=plain, mode="r|") as tar:
             yield tar

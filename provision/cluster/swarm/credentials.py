@@ -57,7 +57,7 @@ def mask(token: str) -> str:
 
 
 ROTATION_TIMEOUT = 300.0
-"""Seconds until all nodes have a certificate of the new authority."""
+"""Seconds to wait for all nodes to get a certificate from the new authority."""
 
 _ISSUER = ("CertIssuerPublicKey", "CertIssuerSubject")
 
@@ -65,9 +65,9 @@ _ISSUER = ("CertIssuerPublicKey", "CertIssuerSubject")
 def rotate_authority(work: SwarmOperation) -> None:
     """Create a new certificate authority (CA), and wait until all nodes use only that one.
 
-    The old CA is valid until the last node has a certificate of the new one, so nothing is
-    interrupted. The join tokens change, because they contain a digest of the CA. After an
-    interruption, the same command continues.
+    The old CA is valid until the last node has a certificate from the new one, so nothing is
+    interrupted. The join tokens change, because they contain a digest of the CA. Run the same
+    command again to resume after an interruption.
     https://docs.docker.com/engine/swarm/how-swarm-mode-works/pki/#rotating-the-ca-certificate
 
     Raises:
@@ -116,13 +116,13 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
 
 
 def _has_certificate(row: dict[str, Any], settings: dict[str, Any]) -> bool:
-    """Return whether a node has a certificate of the swarm's present CA."""
+    """Return whether a node has a certificate from the swarm's current CA."""
     certificate = row["Description"].get("TLSInfo") or {}
     return all(certificate.get(key) == settings["TLSInfo"].get(key) for key in _ISSUER)
 
 
 def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
-    """Return whether a node trusts exactly the swarm's present CA."""
+    """Return whether a node trusts only the swarm's current CA."""
     certificate = row["Description"].get("TLSInfo") or {}
     return bool(certificate.get("TrustRoot") == settings["TLSInfo"].get("TrustRoot"))
 

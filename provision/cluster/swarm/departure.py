@@ -18,7 +18,7 @@ RETRY_TIMEOUT = 90.0
 """Seconds to retry a step, because the previous step reaches other managers with a delay."""
 
 _TEMPORARY_ERRORS = ("leader", "not down", "demote it first", "deadline", "rpc error", "raft")
-"""Parts of the messages of errors that end without a repair, for example after an election."""
+"""Substrings that identify transient errors, such as those during a leader election."""
 
 Result = TypeVar("Result")
 

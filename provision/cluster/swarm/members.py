@@ -82,12 +82,12 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
 
 
 def members(view: ClusterView, manager: Node) -> list[Member]:
-    """Return all nodes of the swarm. Raises NoAnswer if the manager or the quorum is missing."""
+    """Return all nodes of the swarm. Raises NoAnswer if the manager is down or has no quorum."""
     return [_member(row) for row in engine(view, manager, "/nodes", "list the swarm's nodes")]
 
 
 def member(view: ClusterView, manager: Node, name: str) -> Member:
-    """Return the node with a name.
+    """Return the node with this name.
 
     Raises:
         NoAnswer: the manager does not answer.

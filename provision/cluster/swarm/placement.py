@@ -113,7 +113,7 @@ def _wait(
 def _pending_moves(
     view: ClusterView, manager: Node, identity: str, moving: Mapping[str, int]
 ) -> list[str]:
-    """Return the reasons why not all tasks of a node run elsewhere yet."""
+    """Return the reasons why a node's tasks have not finished moving."""
     try:
         remaining = active(tasks(view, manager, node=identity))
         reasons = [f"{len(remaining)} tasks have not ended on it"] if remaining else []

@@ -30,7 +30,7 @@ from provision.verify.checks.engine_api import engine
 from provision.verify.checks.swarm import swarm_of
 
 STEP_DOWN_TIMEOUT = 30.0
-"""Seconds until a leader without a majority steps down. Raft checks this every 10 s."""
+"""Seconds to wait for a leader without a majority to step down. Raft checks this every 10 s."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Loss:
     lost: Sequence[tuple[Node, str]]
 
     def lines(self) -> list[str]:
-        """Return a description, so that the user can decide."""
+        """Return the summary that is shown before the confirmation prompt."""
         name = self.kept.node.name
         lines = [f"kept: the state of {name}, last written {_format_time(self.kept.last_write)}"]
         lines += [
@@ -135,7 +135,7 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
     """
     node = loss.kept.node
     file = backup.new_file(work.cluster)
-    # Docker can keep running, because only elections are written to the log without a quorum.
+    # Docker can keep running: without a quorum, only elections are written to the log.
     backup.save(work, file, node=node, running=True)
     work.say(f"the previous state is saved in {file}")
     force_new_cluster(work, node)
@@ -156,7 +156,7 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
 
 
 def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
-    """Let a manager leave a swarm and discard its state.
+    """Make a manager leave a swarm and discard its state.
 
     Parameters:
         swarm: the ID of the swarm.
@@ -178,7 +178,7 @@ def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
 
 
 def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
-    """Let a manager that a recovery has discarded leave the old swarm.
+    """Make a manager leave the old swarm after a recovery has discarded it.
 
     Raises:
         UsageError: the node does not belong to the old swarm, or the recovered swarm has no leader.
@@ -208,7 +208,7 @@ def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
 def _manager_with_leader(work: SwarmOperation) -> Node | None:
     """Return a manager that is connected to a leader, or None.
 
-    A leader that has just lost its majority is still in office for some seconds, so this waits for
+    A leader that has just lost its majority remains leader for a few seconds, so this waits for
     it to step down.
     """
     deadline = time.monotonic() + STEP_DOWN_TIMEOUT
@@ -251,11 +251,11 @@ def _format_time(seconds: float) -> str:
 
 
 ELECTION_TIMEOUT = 180.0
-"""Seconds until a swarm with a single manager has a leader."""
+"""Seconds to wait for the only manager to become the leader."""
 
 
 def force_new_cluster(work: SwarmOperation, node: Node) -> None:
-    """Make a manager the only member of its swarm (``force-new-cluster``).
+    """Make a node the only manager of its swarm (``force-new-cluster``).
 
     The swarm keeps its state, but the other managers do not belong to it anymore.
     https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum

@@ -73,14 +73,14 @@ def out_of_service(
     wait: float = DRAIN_TIMEOUT,
     force: bool = False,
 ) -> Iterator[Member]:
-    """Drain a node while the block restarts its Engine, and activate it afterwards.
+    """Drain a node while the block restarts its Engine, and restore its availability afterwards.
 
     If the block fails, the node stays drained.
 
     Parameters:
-        label: a label of the node in the swarm during the block.
+        label: a swarm label to set on the node while the block runs.
         wait: seconds to wait until its tasks run on other nodes.
-        force: continue after that time. The remaining tasks stop during the restart.
+        force: continue even if the wait times out. The remaining tasks stop during the restart.
 
     Raises:
         MachineError: the tasks do not run on other nodes in time, or the node is not ready again.

@@ -31,7 +31,7 @@ class Restoration:
     """A planned restore.
 
     Parameters:
-        about: the origin of the backup.
+        about: the metadata of the backup.
         node: the first manager. The other nodes join it.
         engine: the version of its Docker Engine.
         is_copied: whether an interrupted run has already copied the state to the node.
@@ -43,7 +43,7 @@ class Restoration:
     is_copied: bool
 
     def lines(self) -> list[str]:
-        """Return a description, so that the user can decide."""
+        """Return the summary that is shown before the confirmation prompt."""
         description = [*self.about.lines(), f"restored on  {self.node.name}, Docker {self.engine}"]
         if self.engine != self.about.engine:
             description.append(f"note         the backup is from Docker {self.about.engine}")
@@ -85,7 +85,7 @@ def prepare(work: SwarmOperation, content: bytes, node: Node | None = None) -> R
 def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
     """Restore the swarm, and let all nodes of the cluster join it.
 
-    After an interruption, the same call continues.
+    Call this again to resume after an interruption.
 
     Raises:
         MachineError: the first manager does not become the leader, or a node does not join.
@@ -166,7 +166,7 @@ def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_cop
 
 
 def _present_nodes(work: SwarmOperation, swarm: str) -> set[str]:
-    """Return the IDs of the cluster's nodes that are in a swarm."""
+    """Return the IDs of the cluster's nodes that are in the given swarm."""
     identities = set()
     for node in work.view.nodes:
         with suppress(NoAnswer):
@@ -207,7 +207,7 @@ def saved_address(work: SwarmOperation, node: Node) -> str:
 
 
 def change_address(work: SwarmOperation, node: Node) -> None:
-    """Change the address that the swarm has saved for its only manager to the one in the inventory.
+    """Update the saved address of the swarm's only manager to match the inventory.
 
     Raft saves the address of each member when it joins, and sends it to new nodes. After a restore
     on another machine, new nodes would connect to the old address. Docker has no setting to change
@@ -249,8 +249,8 @@ def _write_snapshot(work: SwarmOperation, node: Node) -> None:
     """Make raft write a snapshot, so that no log entry with the old address remains.
 
     A new manager that receives such entries sends its answers to the old address until it has read
-    all of them. If the new manager has this address itself, it never succeeds, and a group of two
-    loses its quorum. This happens with Docker 20.10 and 26.1.
+    all of them. If the new manager has this address itself, it never catches up, and a swarm with
+    two managers loses its quorum. This happens with Docker 20.10 and 26.1.
     """
     previous = _raft_settings(work, node)
     _set(work, node, {"snapshot_interval": 1, "log_entries_for_slow_followers": 1})

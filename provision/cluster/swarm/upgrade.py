@@ -4,7 +4,7 @@ Each node is drained, upgraded, checked and activated before the next one. Worke
 managers, and the leader last, so that there is only one election.
 
 A node has a label in the swarm during its upgrade. After an interruption, the next run continues
-with this node, also from another machine. Nodes that somebody else has drained have no such label.
+with this node, even from another machine. Nodes that somebody else has drained have no such label.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Step:
 
 
 def plan(work: SwarmOperation) -> list[Step]:
-    """Return the upgrades of all nodes: interrupted ones, workers, managers, the leader.
+    """Return a step per node, in this order: interrupted nodes, workers, managers, the leader.
 
     Raises:
         NoAnswer: no manager answers.
@@ -88,7 +88,8 @@ def upgrade(
     Parameters:
         keep_backup: save the swarm's state in the cluster's directory before the upgrade of the
             first manager.
-        force: continue if the tasks of a node cannot run on other nodes. They stop for that time.
+        force: continue if the tasks of a node cannot run on other nodes. They stop during its
+            upgrade.
 
     Raises:
         MachineError: the swarm is not healthy, or an upgrade failed. Later nodes are unchanged.

@@ -25,10 +25,10 @@ from provision.verify.checks.base import ClusterView, Finding, Node
 STDIN = "-"
 
 REMOVAL_TIMEOUT = 120
-"""Seconds for the tasks of a removed stack to stop."""
+"""Seconds to wait for the tasks of a removed stack to stop."""
 
 PORT_TIMEOUT = 15.0
-"""Seconds for a program to listen on its port after its container has started."""
+"""Seconds to wait for a program to listen on its port after its container has started."""
 
 # Prints the ports of the node's own address that accept connections.
 _PORT_CHECK_SCRIPT = """for port in "$@"; do

@@ -1,4 +1,4 @@
-"""Define what a check is: a read-only test of one property of a running cluster.
+"""Define what a check is: a test of one property of a running cluster.
 
 `bootstrap` waits until checks pass, `verify` reports them, and `status` lists them. A check asks
 nodes through ``ClusterView``, so it works over any connection.
@@ -25,11 +25,11 @@ TIMED_OUT = "no answer in time"
 CONNECTION_REFUSED = "connection refused"
 
 HTTP_TIMEOUT = 30
-"""Seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one before it
-answers even ``/info`` (measured with Docker 20.10), and an emulated VM that runs many checks at
-once took more than 10 s to list Consul's members. An Engine that rejects an unlock key or a new
-swarm does so within this time; one that accepts answers when there is a leader, which took 40 s
-once."""
+"""Timeout in seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one
+before it answers even ``/info`` (measured with Docker 20.10), and an emulated VM that runs many
+checks at once took more than 10 s to list Consul's members. If an Engine rejects an unlock key or a
+new swarm, it does so within this time. If it accepts, it answers only once there is a leader, which
+can take 40 s."""
 
 CLUSTER = "the cluster"
 """The subject of findings that are not about a single node."""
@@ -99,7 +99,7 @@ class Node:
         address: the cluster address.
         swarm: ``manager`` or ``worker``.
         consul: ``server`` or ``client``.
-        availability: in the swarm: ``active``, ``pause`` or ``drain``.
+        availability: the swarm availability: ``active``, ``pause`` or ``drain``.
     """
 
     name: str
@@ -253,7 +253,8 @@ class ClusterView:
             action: what the request does, for errors.
 
         Raises:
-            NoAnswer: there is no response, or its status is 400 or higher and not ``any_status``.
+            NoAnswer: there is no response, or its status is 400 or higher and ``any_status`` is
+                off.
         """
         response = self.access.request(node.name, request)
         if not response.status:
@@ -333,7 +334,8 @@ class Check:
         name: ``area.property``.
         description: the property, as a sentence that is true of a healthy cluster.
         find: returns the findings that contradict the description.
-        slow: whether the check starts containers. It then takes seconds, and waits by itself.
+        slow: whether the check starts containers. Such a check takes seconds and does its own
+            retries.
     """
 
     name: str
@@ -351,7 +353,7 @@ class Check:
     def settle(self, view: ClusterView, timeout: float, interval: float = 0.2) -> list[Finding]:
         """Repeat the check until it passes or ``timeout`` seconds are over; return the findings.
 
-        A slow check waits by itself and runs once.
+        A slow check runs only once, because it does its own retries.
         """
         deadline = time.monotonic() + (0 if self.slow else timeout)
         while True:
@@ -360,7 +362,7 @@ class Check:
             if all(view.is_lasting(self.name, finding.node) for finding in findings):
                 return findings
             now = time.monotonic()
-            # Busy nodes get as much time to settle as they needed to answer.
+            # Pause at least as long as the check took, so that busy nodes can catch up.
             if now >= deadline or view.given_up.wait(max(interval, now - check_began)):
                 return findings
 

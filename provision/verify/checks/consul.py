@@ -1,7 +1,8 @@
 """Checks of the Consul cluster.
 
-These do not prove health and are not used alone: ``consul members``, which lists a killed agent as
-alive for seconds, ``/v1/status/peers``, and the status 200 of ``/v1/agent/self``.
+The checks do not rely on ``consul members``, ``/v1/status/peers`` or a status 200 from
+``/v1/agent/self`` alone, because none of these proves health. For example, ``consul members`` lists
+a killed agent as alive for several seconds.
 API: https://developer.hashicorp.com/consul/api-docs
 """
 
@@ -168,8 +169,8 @@ _KEYS = "provision/probe/"
 """Prefix of the keys ``SECONDS-RANDOM`` that this check writes."""
 
 _LEFTOVER_AGE = 3600.0
-"""Age in seconds at which such a key was left by an interrupted check. The age comes from the clock
-of the machine that wrote the key, which may be wrong."""
+"""Seconds after which such a key counts as a leftover of an interrupted check. The age comes from
+the clock of the machine that wrote the key, which may be wrong."""
 
 
 def _remove_leftovers(view: ClusterView, server: Node) -> None:
@@ -229,7 +230,7 @@ def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 def _try_servers(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) -> Iterator[Finding]:
     """Return the findings of the first server that answers, and one for each that did not."""
-    failures: dict[Finding, None] = {}  # without a leader, those of all servers are equal
+    failures: dict[Finding, None] = {}  # without a leader, all servers report the same finding
     for server in view.servers:
         try:
             yield from list(ask(server))
@@ -254,7 +255,7 @@ def _snapshot(view: ClusterView, node: Node) -> Iterator[Finding]:
     return iter(())
 
 
-# The token is in no command line and no environment: printf is a command of the shell itself.
+# printf is a shell builtin, so the token never appears in a command line or the environment.
 # A server that passes on the leader's snapshot sometimes fails with status 500, or waits for a lost
 # connection. The next attempt succeeds. The last one has time for a large snapshot.
 _SNAPSHOT_SCRIPT = """
@@ -276,5 +277,5 @@ CHECKS: tuple[Check, ...] = (leader, autopilot, peers, members, kv, dns, encrypt
 
 
 def checks(consul: ConsulTokens | None) -> tuple[Check, ...]:
-    """Return the checks of a cluster with these ACL tokens; None if it has no TLS and ACLs."""
+    """Return the Consul checks. Pass None for a cluster without TLS and ACLs."""
     return CHECKS if consul is None else (*CHECKS, *consul_security.CHECKS)

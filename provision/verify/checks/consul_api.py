@@ -26,10 +26,10 @@ def request(
     body: Any = None,
     token: str | None = None,
 ) -> HttpResponse:
-    """Send a request and return the response, also if its status is an error.
+    """Send a request and return the response, even if its status is an error.
 
     Parameters:
-        path: below the API's root, with ``/v1``.
+        path: the URL path, including ``/v1``.
         body: text is sent as it is, other data as JSON.
         token: None for the management token; "" for an anonymous request.
     """

@@ -19,7 +19,7 @@ LABEL = "provision.probe"
 """The label of the services and configs that checks create in a swarm."""
 
 LEFTOVER_AGE = 300.0
-"""Age in seconds at which such an object was left by an interrupted check."""
+"""Seconds after which such an object counts as a leftover of an interrupted check."""
 
 
 def engine(
@@ -44,7 +44,7 @@ def engine(
 
 
 def filters(conditions: Mapping[str, Sequence[str]]) -> str:
-    """Return the query string that limits a list, such as ``{"label": ["a=b"]}``."""
+    """Return the query string for list filters such as ``{"label": ["a=b"]}``."""
     return "?filters=" + quote(json.dumps(conditions))
 
 

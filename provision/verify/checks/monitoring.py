@@ -39,7 +39,7 @@ NOT_COLLECTED = "Prometheus has not collected metrics yet"
 
 
 def health(view: ClusterView, prometheus: Node) -> dict[str, dict[str, str]]:
-    """Return why metrics are missing, by node and job; "" if they are not.
+    """Return the scrape error by node and job, or "" for a healthy target.
 
     Raises:
         NoAnswer: Prometheus does not answer.
@@ -56,7 +56,7 @@ def health(view: ClusterView, prometheus: Node) -> dict[str, dict[str, str]]:
 def collected_health(
     view: ClusterView, prometheus: Node, timeout: float, interval: float = 0.5
 ) -> dict[str, dict[str, str]]:
-    """Return the same as ``health``, and wait until metrics of new targets were collected.
+    """Wait until Prometheus has scraped new targets, then return the result of ``health``.
 
     Parameters:
         timeout, interval: in seconds.

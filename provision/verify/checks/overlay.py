@@ -16,16 +16,16 @@ from provision.verify.checks.swarm import answering_manager, ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, Workload
 
 START_TIMEOUT = 180.0
-"""Seconds for the tasks to run on every node and to find each other."""
+"""Seconds to wait for the tasks to run on every node and to find each other."""
 
 RETURN_TIMEOUT = 30.0
 """Seconds to wait for nodes that the swarm does not list as ready. No task starts on them."""
 
 INTERVAL = 0.2
-"""Seconds between two attempts, at least."""
+"""Minimum number of seconds between two attempts."""
 
 _ATTEMPTS = 60
-"""The timeout is extended for this number of attempts if they are slow, as on emulated VMs."""
+"""If attempts are slow, as on emulated VMs, the timeout is extended to allow this many."""
 
 
 @check(
@@ -78,7 +78,7 @@ def _wait_until_connected(
 
 
 def _all_ready(view: ClusterView, manager: Node) -> bool:
-    """Return whether the swarm lists every node that may have tasks as ready, or cannot tell."""
+    """Return whether all active nodes are ready. Assume they are if the manager does not answer."""
     try:
         return {node.name for node in view.working} <= ready_nodes(view, manager)
     except NoAnswer:

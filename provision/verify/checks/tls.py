@@ -1,4 +1,4 @@
-"""Check the Docker Engine's certificates: of its network port, and of its node in the swarm."""
+"""Check the Docker Engine's TLS server certificate and its swarm node certificate."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from provision.verify.checks.engine_api import engine
 ENGINE_PORT = 2376
 
 WARN_DAYS = 14
-"""A certificate that expires in fewer days is a finding. `up` renews certificates earlier."""
+"""Certificates that expire within this many days fail the check. `up` renews them earlier."""
 
 
 @check(
@@ -68,9 +68,9 @@ def connect(view: ClusterView, node: Node, port: int, path: str) -> dict[str, An
 
 @check("docker.renewal", "the swarm's certificate of each node is renewed in time")
 def renewal(view: ClusterView) -> Iterator[Finding]:
-    """Check that nodes get new certificates, without which the swarm loses them one by one.
+    """Check that nodes renew their certificates. A node drops out when its certificate expires.
 
-    An Engine asks for a new one after 50 to 80% of the validity. It only logs that this fails.
+    An Engine requests a new one after 50 to 80% of the validity period. Failures are only logged.
     """
     yield from view.for_each(view.nodes, lambda node: _renewal(view, node))
 
@@ -88,7 +88,7 @@ def _renewal(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 
 LATE_RENEWAL = 0.1
-"""Share of the validity. A certificate with less remaining time should have been renewed."""
+"""Renewal is overdue if less than this fraction of the validity period remains."""
 
 
 CHECKS: tuple[Check, ...] = (tls, renewal)

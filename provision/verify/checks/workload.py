@@ -25,7 +25,7 @@ NO_TASK = "runs no task of the test service"
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """A service of the test image.
+    """A service that runs the test image.
 
     Parameters:
         replicas: number of tasks; None for one on each node.
@@ -55,7 +55,7 @@ class Workload:
         mode: dict[str, Any] = {"Global": {}}
         if self.replicas is not None:
             mode = {"Replicated": {"Replicas": self.replicas}}
-            # Drills measure how fast the swarm is, without its default pause of 5 s.
+            # Drills measure how fast the swarm is, so turn off the 5 s restart delay.
             template["RestartPolicy"] = {"Condition": "any", "Delay": 0}
         service = {
             "Name": self.name,
@@ -78,7 +78,7 @@ class Workload:
         return Counter(task["NodeID"] for task in tasks if task["Status"]["State"] == "running")
 
     def errors(self, view: ClusterView, manager: Node) -> dict[str, str]:
-        """Return the latest error of the tasks on each node, by its name; "" is no node."""
+        """Return the latest task error by node name. Unassigned tasks use the key ""."""
         try:
             nodes = engine(view, manager, "/nodes", "list the swarm's nodes")
             query = filters({"service": [self.name]})
@@ -101,7 +101,7 @@ class Workload:
         return [container["Id"] for container in listed]
 
     def unreached(self, view: ClusterView, node: Node) -> list[Finding]:
-        """Return a finding if a node has no task, or one that does not reach all others."""
+        """Return findings if a node has no task, or if its task cannot reach all the others."""
         try:
             containers = self.containers(view, node)
         except NoAnswer as no_answer:
@@ -132,7 +132,7 @@ class Workload:
         """Return the node of each task that answers a container, and the last error.
 
         Parameters:
-            expected: the number of tasks, for which the container waits up to two seconds.
+            expected: the number of tasks. The container waits up to two seconds for them.
         """
         action = "run a command in a container"
         command = {
@@ -178,7 +178,7 @@ SERVER_SCRIPT = "hostname > /tmp/index.html; exec busybox httpd -f -p 8080 -h /t
 
 _REACHED_PREFIX = "reached "
 
-# A new task's name is known on other nodes after some 100 ms.
+# It takes a fraction of a second until other nodes can resolve a new task's name.
 _CLIENT_SCRIPT = """
 ask_all() {
   addresses=$(nslookup "tasks.$1" 127.0.0.11 | awk '/^Name:/ {on=1} on && /^Address/ {print $NF}')

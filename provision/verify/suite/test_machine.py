@@ -9,14 +9,14 @@ from provision.verify.checks.base import ClusterView
 from provision.verify.suite.support import fail_if, node_of
 
 MAX_CLOCK_SKEW = 5.0
-"""Seconds. Raft and TLS tolerate more, but more is a sign of a broken clock."""
+"""Allowed clock skew in seconds. Raft and TLS tolerate more, but it indicates a broken clock."""
 
 MIN_FREE_MIB = 256
-"""MiB that images, logs and Raft need at least."""
+"""Minimum free disk space in MiB for images, logs and Raft."""
 
 
 def test_ssh_reaches_the_right_machine(host: Any, cluster: ClusterView) -> None:
-    """Check that the machine has the host name in the inventory."""
+    """Check that the machine has the same host name as in the inventory."""
     node = node_of(host, cluster)
     hostname = host.check_output("cat /proc/sys/kernel/hostname")
     hint = f"run `hostnamectl set-hostname {node.name}` on the node"
