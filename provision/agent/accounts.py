@@ -79,7 +79,7 @@ def supplementary(name: str, local: bool = False) -> Set[str]:
 
 
 def missing_groups(groups: List[str]) -> List[str]:
-    """Return those of these groups, given by name or number, that do not exist."""
+    """Return the groups that do not exist. Each can be given by name or number."""
     return [group for group in groups if group_entry(group) is None]
 
 

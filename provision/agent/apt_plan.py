@@ -1,4 +1,4 @@
-"""Decide which apt-get commands a task needs, from dpkg's records where they suffice."""
+"""Decide which apt-get commands a task needs, using only dpkg's records where possible."""
 
 from __future__ import annotations
 

@@ -163,7 +163,7 @@ def has_lists() -> bool:
 
 
 def need_lists(task: ModuleTask) -> None:
-    """Fetch the package lists if there are none. apt-get reports any problem that this causes."""
+    """Fetch the package lists if there are none. Errors are left to the next apt command."""
     if not task.check and not has_lists():
         with suppress(ModuleFailed):
             update(task, retries=2, max_delay=2, lock_timeout=60)
@@ -217,7 +217,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
 
 @contextmanager
 def temporary_policy_rc(status: Optional[int]) -> Iterator[None]:
-    """Answer invoke-rc.d through policy-rc.d while packages are installed.
+    """Install a temporary policy-rc.d, which decides whether packages may start services.
 
     Parameters:
         status: the exit status of policy-rc.d (101: start no service), or None to leave it alone.
@@ -262,7 +262,7 @@ _FLOCK = struct.Struct("hhqqi4x")
 
 
 def lock_holder(paths: Iterable[str]) -> Optional[str]:
-    """Return such as ``process 1842 (apt-get) holds /var/lib/dpkg/lock``, or None.
+    """Return a text such as ``process 1842 (apt-get) holds /var/lib/dpkg/lock``, or None.
 
     The kernel names the process without touching the lock (fcntl(2), F_GETLK).
     """

@@ -18,11 +18,11 @@ LEGACY_COLLECTION = "ansible.legacy"
 INTERNAL_MODULES = ("foreign", "probe")
 """Modules in the agent's own folder, for other parts of provision. Playbooks cannot name them."""
 ALIASES = {"systemd_service": "systemd", "yum": "dnf", "dnf5": "dnf"}
-"""Further names of modules, repeated here because reading them would import all modules."""
+"""Aliases of modules. They are repeated here so that looking one up does not import all modules."""
 
 
 class UnknownModule(LookupError):
-    """No module has this name, which is ``args[0]``."""
+    """There is no such module. ``args[0]`` is the requested name."""
 
 
 @functools.lru_cache(maxsize=None)

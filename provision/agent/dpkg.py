@@ -148,7 +148,7 @@ class Request(NamedTuple):
 
     @property
     def for_apt(self) -> str:
-        """Return the argument for apt-get. It has no ">=" and would install its candidate."""
+        """Return the argument for apt-get. A ">=" is omitted, since apt-get does not support it."""
         return f"{self.name}={self.version}" if self.relation == "=" else self.name
 
 
@@ -163,7 +163,7 @@ def parse_request(text: str) -> Request:
 
 
 def compare(version: str, other: str) -> int:
-    """Return a negative number, 0 or a positive one if ``one`` is older, equal or newer."""
+    """Return -1, 0 or 1 if ``version`` is older than, equal to or newer than ``other``."""
     for left, right in zip(_split(version), _split(other)):
         left_parts, right_parts = _parts(left), _parts(right)
         if left_parts != right_parts:
@@ -182,7 +182,7 @@ def _split(version: str) -> Tuple[str, str, str]:
 
 
 def _parts(text: str) -> List[Tuple[Tuple[int, ...], int]]:
-    """Return non-digits and numbers in turn, so that Python orders the lists as dpkg does."""
+    """Split a version into (non-digits, number) pairs that sort in dpkg's order."""
     out = []
     for letters, digits in re.findall(r"(\D*)(\d*)", text):
         # A tilde sorts before the end of the part, then letters, then all other characters.

@@ -25,7 +25,7 @@ RETURNS = (
 
 
 def load(task: ModuleTask, create: bool) -> Optional[str]:
-    """Return the file's text with undecodable bytes escaped, or None if it can be created.
+    """Return the file's text with undecodable bytes escaped, or None if it is missing.
 
     Raises:
         ModuleFailed: the path is a directory, or the file is missing without ``create``.

@@ -120,7 +120,7 @@ class Engine:
         return self._checked("GET", path, query, None)[1]
 
     def waiting(self) -> Engine:
-        """Return a client without a timeout, for calls that answer when something has ended."""
+        """Return a client without a timeout, for calls that block until an operation ends."""
         return Engine(self.host, None, self._negotiated(), self._tls, self._connector)
 
     def open(
@@ -132,7 +132,7 @@ class Engine:
         headers: Optional[Mapping[str, str]] = None,
     ) -> Tuple[HTTPConnection, HTTPResponse]:
         """Send a request. The caller reads the answer and closes the connection."""
-        # This import takes 16 ms, so only those who send requests pay for it.
+        # This import takes 16 ms, so it is delayed until the first request.
         from http.client import HTTPException
 
         target = f"/v{self._negotiated()}{path}"

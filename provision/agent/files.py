@@ -195,8 +195,8 @@ def replace(
     if present:
         uid = present.st_uid if uid == -1 else uid
         gid = present.st_gid if gid == -1 else gid
-    # Some validators look at a file's suffix. Without a suffix, no program takes the
-    # temporary file for configuration.
+    # Some validators look at a file's suffix. Without a validator, use ".tmp" so that no program
+    # mistakes the temporary file for configuration.
     suffix = os.path.splitext(path)[1] if check else ".tmp"
     try:
         with safe_path.pinned_name(path) as name, temporary_files.temporary(

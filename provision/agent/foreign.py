@@ -86,7 +86,7 @@ def _program(task: ModuleTask, private: str) -> List[str]:
 
 
 def _folder(task: ModuleTask) -> Tuple[Optional[str], Optional[str]]:
-    """Return the module's folder, and a folder to remove afterwards; None if it is not here."""
+    """Return the module's folder (None if it must be sent), and any folder to remove later."""
     parent = loader.cache_directory()
     final = parent and os.path.join(parent, PREFIX + task.args["bundle"])
     if final and _is_intact(final, task.args["checksum"]):

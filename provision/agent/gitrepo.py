@@ -164,7 +164,7 @@ class Repository:
         return [f"+{name}:{names[name]}" for name in names if f"\t{name}\n" in remote_refs + "\n"]
 
     def switch(self) -> None:
-        """Check the version out. A branch follows its remote branch; all else is detached."""
+        """Check out the version. A branch tracks its remote branch; other versions detach HEAD."""
         branch = self._default_branch() if self.version == "HEAD" else self.version
         tracking = f"refs/remotes/{self.remote}/{branch}"
         if self._has_ref(tracking) and not _SHA.match(self.version):
@@ -188,7 +188,7 @@ class Repository:
         return branch[len(prefix) :] if branch.startswith(prefix) else "HEAD"
 
     def submodules(self) -> bool:
-        """Update the submodules to the commit, and return whether one has changed."""
+        """Update the submodules, and return whether any has changed."""
         if self.args["bare"] or not os.path.exists(os.path.join(self.dest, ".gitmodules")):
             return False
         before = self.git("submodule", "status", "--recursive", must_succeed=False).stdout

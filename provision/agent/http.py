@@ -1,7 +1,7 @@
 """Send HTTP requests and store the responses.
 
-``http_sending`` is imported with the first request. It takes 25 ms with TLS, email and cookies,
-which the controller and modules without a URL do not need.
+``http_sending`` is imported with the first request. It loads the TLS, email and cookie libraries,
+which takes 25 ms. The controller and modules that send no requests do not need them.
 """
 
 from __future__ import annotations

@@ -135,7 +135,7 @@ def from_args(args: Mapping[str, Any], **more: Any) -> Request:
 
 
 def without_password(url: str) -> str:
-    """Return a URL without its password."""
+    """Return a URL without its user name and password."""
     parts = urllib.parse.urlsplit(url)
     if "@" not in parts.netloc:
         return url

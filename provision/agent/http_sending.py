@@ -183,7 +183,7 @@ class Redirects(urllib.request.HTTPRedirectHandler):
 class TlsHandler(urllib.request.HTTPSHandler):
     """Handles HTTPS with a context that is created for the first such request.
 
-    Loading the trusted authorities takes 35 ms, which requests over plain HTTP are spared.
+    Loading the CA certificates takes 35 ms, and plain HTTP requests do not need them.
     """
 
     def __init__(self, create_context: Callable[[], ssl.SSLContext]) -> None:

@@ -1,4 +1,4 @@
-"""Content that a module processes while it still arrives.
+"""Content that a module processes while it is still arriving.
 
 A large file is hashed and written as it arrives, and is never completely in memory.
 """
@@ -10,7 +10,7 @@ import queue
 from typing import Any, Callable, Iterator
 
 STREAMED_SIZE = 4 << 20
-"""Size from which a module starts before all of its content has arrived."""
+"""The size in bytes above which a module starts before all of its content has arrived."""
 CHUNK = 1 << 20
 MAX_WAITING_CHUNKS = 8
 """How many chunks may wait for the module. The channel's window then stops the sender."""
@@ -41,7 +41,7 @@ class IncomingContent:
         """Add the next bytes. Block while too many chunks are waiting.
 
         Parameters:
-            waiting: called each time after ``quiet`` seconds of waiting.
+            waiting: called every ``quiet`` seconds while this call blocks.
         """
         while not self._unwanted:
             try:
@@ -54,7 +54,7 @@ class IncomingContent:
             self._chunks.put(chunk)
 
     def drop(self) -> None:
-        """Discard what the module has not read. It has ended."""
+        """Discard the unread content after the module has ended."""
         self._unwanted = True
         self._room.put(None)
         self._chunks = queue.SimpleQueue()

@@ -62,7 +62,7 @@ def _detach() -> None:
 
 
 def _write(path: str, result: Dict[str, Any]) -> None:
-    """Write the file atomically and only readable for its owner, since results may hold secrets."""
+    """Write the file atomically. Only its owner can read it, since results may hold secrets."""
     with safe_path.pinned_name(path) as name:
         unfinished = name + ".tmp"
         number = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)

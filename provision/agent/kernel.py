@@ -1,7 +1,7 @@
 """Find out what the running kernel supports, from /proc, /sys and the kernel's module lists.
 
-This file imports nothing of provision. Where only programs can run, provision feeds it to the
-node's Python, and it prints what it finds.
+This file imports nothing from provision, so the node's Python can also run it as a script without
+the agent. It then prints its findings as JSON.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class Feature(NamedTuple):
         module: the kernel module that provides it.
         option: the kernel's build option for it.
         purposes: what needs it.
-        instead: what to use without it.
+        instead: the workaround if it is missing.
     """
 
     name: str

@@ -1,7 +1,7 @@
 """Find or install the agent's code on a node, and start it. Runs as ``python -c``.
 
-Its source text is sent at each start, so it is short. A line before it lets interpreters that are
-too old report this (see provision.transport.payload).
+Its source text is sent at each start, so it is short. A one-line check runs first and reports
+a Python that is too old (see provision.transport.payload).
 
 Its two arguments are the hash of the payload and the checksum of the files. It answers on stdout
 with one line, ``MAGIC status detail``:
@@ -13,7 +13,7 @@ with one line, ``MAGIC status detail``:
     error text    the code can neither be cached nor kept in a temporary directory
 
 The cache is ``~/.cache/provision/agent-HASH/``. Only the user can access it. It is unpacked, so
-that Python can store byte code. A rename makes each directory appear complete. The content is
+that Python can store byte code. Each directory is renamed into place atomically. The content is
 checked at each start, because a node that lost power may have empty files.
 """
 
@@ -185,7 +185,7 @@ def load(name: str, expected: str) -> Tuple[str, Optional[str]]:
 
 
 def start(name: str, expected: str) -> None:
-    gc.disable()  # Saves 2 ms until the agent has said hello. Nothing of that is garbage.
+    gc.disable()  # Saves 2 ms at startup. The agent enables it again after its hello.
     os.umask(0o077)
     # Output of the login shell or sudo must not end up between frames.
     os.dup2(os.open(os.devnull, os.O_RDWR), 2)

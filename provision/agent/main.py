@@ -50,7 +50,7 @@ class Outbox:
         threading.Thread(target=self._flush, daemon=True).start()
 
     def send(self, frame: bytes, more: bool = False) -> None:
-        """Write a frame after those that wait.
+        """Write a frame after any buffered frames.
 
         Parameters:
             more: another frame follows soon, so this one may wait for it.
@@ -204,7 +204,7 @@ class Agent:
         while remaining:
             chunk = read_exactly(min(remaining, CHUNK))
             remaining -= len(chunk)
-            # Pings wait behind these bytes, so the controller would take the agent for dead.
+            # Pings wait behind these bytes, so send pongs to show that the agent is alive.
             blob.feed(chunk, waiting=lambda: self.send({"pong": 0}))
 
     def _answer(self, message: Dict[str, Any], blob: Blob) -> None:

@@ -106,7 +106,7 @@ def _wanted_ids(args: Mapping[str, Any]) -> Tuple[Optional[int], Optional[int]]:
 
 
 def new_mode(args: Mapping[str, Any], path: str) -> Optional[int]:
-    """Return the bits for a regular file that is about to be written; None to keep or default."""
+    """Return the mode for a regular file that is about to be written, or None if none is given."""
     if args.get("mode") in (None, ""):
         return None
     present = safe_path.status(path)

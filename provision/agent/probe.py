@@ -1,4 +1,4 @@
-"""Answer questions of cluster checks: who may use a port, and when a certificate expires.
+"""Probe ports, certificates and Consul's DNS for the cluster checks.
 
 The checks run these functions in the agent, because each start of ``python3`` costs 0.1 s of CPU
 time.
@@ -22,7 +22,7 @@ TIMEOUT = 5.0
 
 
 def open_port(address: str, port: int, path: str) -> Dict[str, Any]:
-    """Send an HTTP request to a port as a client without a certificate, with TLS if it speaks TLS.
+    """Send an HTTP request without a client certificate. Use TLS if the port supports it.
 
     Returns:
         ``closed`` or ``error`` if there is no connection; else whether the port is ``open`` to such
@@ -64,7 +64,7 @@ def open_port(address: str, port: int, path: str) -> Dict[str, Any]:
 
 
 def validity(path: str) -> List[float]:
-    """Return the remaining and the whole validity of a certificate in a PEM file, in days."""
+    """Return the remaining and the total lifetime of a certificate in a PEM file, in days."""
     os.stat(path)  # for a better error message than that of ssl
     certificate = _decoded(path)
     remaining = _days_until(certificate["notAfter"])
@@ -82,7 +82,7 @@ def _days_until(moment: str) -> float:
 
 
 def answers_plain_rpc(address: str, port: int) -> bool:
-    """Return whether a Consul server answers an RPC of another server that is sent without TLS.
+    """Return whether a Consul server answers a server-to-server RPC without TLS.
 
     The request is one byte that selects net/rpc, then header and body in msgpack.
     Source: https://github.com/hashicorp/consul/blob/main/agent/pool/conn.go

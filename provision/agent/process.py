@@ -155,7 +155,7 @@ def _feed(selector: selectors.BaseSelector, child: subprocess.Popen[bytes], data
 
 
 def kill_all(closing: bool = False) -> None:
-    """Kill all running programs with their descendants, including daemons.
+    """Kill all running programs and their descendants, even in other process groups.
 
     Parameters:
         closing: do not start any more programs.
@@ -172,7 +172,7 @@ def kill_all(closing: bool = False) -> None:
 
 def kill_tree(pid: int) -> None:
     """Kill a program's process group, and its descendants in other groups."""
-    descendants = list(_descendants(pid))  # after its death they have another parent
+    descendants = list(_descendants(pid))  # killing it would reparent them
     kill_group(pid)
     _kill(descendants)
 

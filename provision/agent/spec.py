@@ -34,7 +34,7 @@ class ArgumentError(Exception):
         self.hint = hint
 
 
-# Not dataclasses: they import inspect, ast and dis, a fifth of an agent's start time.
+# Dataclasses would import inspect, ast and dis, which takes a fifth of an agent's start time.
 class Param(NamedTuple):
     """One parameter.
 
@@ -123,7 +123,7 @@ class Spec(NamedTuple):
         return out
 
     def _without_refused(self, args: Mapping[str, Any]) -> Mapping[str, Any]:
-        # A refused parameter that is off does no harm.
+        # An unsupported parameter is harmless if it is false or None.
         names = {name for name, _ in self.refused}
         return {key: value for key, value in args.items() if key not in names}
 
@@ -168,7 +168,7 @@ def _is_abbreviation(short: str, word: str) -> bool:
 
 
 def _closest(word: str, names: List[str]) -> List[str]:
-    import difflib  # takes 3 ms, and only mistakes need it
+    import difflib  # takes 3 ms, and only error messages need it
 
     short = [name for name in names if len(name) > 2 and _is_abbreviation(name, word)]
     if short:

@@ -171,7 +171,7 @@ def _enable(
 ) -> None:
     state = status.get("UnitFileState", "")
     if not state:
-        # For units that were generated from an init script, only is-enabled tells.
+        # Only is-enabled reports the state of a unit that was generated from an init script.
         output = manager.control("is-enabled", unit).stdout.split()
         state = output[-1] if output else ""
     is_enabled = state in ENABLED_STATES

@@ -71,7 +71,7 @@ class ModuleTask:
 
     @property
     def blob(self) -> bytes:
-        """Return all bytes that were sent with the request. ``content`` may still be arriving."""
+        """Return all bytes that were sent with the request. Wait if some are still arriving."""
         if isinstance(self.content, IncomingContent):
             self.content = self.content.whole()
         return self.content
@@ -85,7 +85,7 @@ class ModuleTask:
         executable: Optional[str] = None,
         must_succeed: bool = False,
     ) -> Completed:
-        """Run a program (a list) or a shell line (a string), and wait for its end.
+        """Run a program (a list) or a shell command (a string), and wait until it exits.
 
         If the task times out or the channel closes, its whole process group is killed.
 

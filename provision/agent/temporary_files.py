@@ -1,4 +1,4 @@
-"""Temporary files that are removed when the agent ends, also if it is killed by a signal."""
+"""Temporary files that are removed when the agent ends, even on a signal such as SIGTERM."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def temporary(folder: str, suffix: str) -> Iterator[Tuple[int, str]]:
 
 
 def remove_all() -> None:
-    """Remove all files that are still in use, because the agent ends."""
+    """Remove all files that are still in use. The agent calls this before it exits."""
     for path in list(_paths):
         _remove(path)
 

@@ -69,7 +69,7 @@ def deregister_check(consul: Consul, identity: str) -> None:
 
 
 def check_differs(consul: Consul, host: str, definition: Mapping[str, Any]) -> bool:
-    """Return whether the agent's check differs from this one, as far as possible.
+    """Return whether the agent's check differs from this one, or cannot be compared.
 
     Parameters:
         host: the agent's host, from the module's arguments.

@@ -1,6 +1,6 @@
 """The permissions of roles and tokens: policies, roles, identities and templated policies.
 
-Each is a parameter with its field in Consul's object, and a function that compares two lists.
+Each kind has a parameter, a field in Consul's object, and a function that compares two lists.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ def _templates(value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
 
 
 def _camel(name: str) -> str:
-    # Consul's template variables are written Name, and community.general's name.
+    # Consul capitalizes template variables ("Name"), but community.general does not ("name").
     return name[:1].upper() + name[1:]
 
 

@@ -81,7 +81,7 @@ def _write_context(file: Any, folder: str, dockerfile: str) -> None:
 
 
 def _read_patterns(text: str) -> List[Tuple[bool, Pattern[str]]]:
-    """Return the patterns of a ``.dockerignore`` with whether they ignore. The last match wins."""
+    """Parse a ``.dockerignore`` into (whether to ignore, pattern) pairs. The last match wins."""
     patterns = []
     for line in map(str.strip, text.splitlines()):
         if not line or line.startswith("#"):

@@ -29,8 +29,8 @@ class Container:
     """One run of docker_container.
 
     Parameters:
-        task: with docker_container's arguments.
-        engine: where the container is.
+        task: a task with docker_container's arguments.
+        engine: the Engine that runs the container.
     """
 
     def __init__(self, task: ModuleTask, engine: Engine) -> None:
@@ -124,7 +124,7 @@ class Container:
             )
 
     def _update(self, container: Mapping[str, Any]) -> bool:
-        """Return whether all differences could be changed in the existing container."""
+        """Update the container in place. Return False if it has to be recreated instead."""
         request = live_body(self._args, self._changed)
         if request is None:
             return False

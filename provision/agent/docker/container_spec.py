@@ -24,7 +24,7 @@ Changes = Dict[str, Tuple[Any, Any]]
 
 
 def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return the arguments with values that are read on the node. Raises ModuleFailed."""
+    """Return the arguments with ``env_file`` merged into ``env``. Raises ModuleFailed."""
     files = [args["env_file"]] if args["env_file"] else []
     return dict(args, env=with_env_files("env_file", args["env"], files))
 
@@ -55,7 +55,7 @@ def live_body(args: Mapping[str, Any], changed: Changes) -> Optional[Dict[str, A
         return None
     out: Dict[str, Any] = {}
     for setting in live.values():
-        # A restart policy is one object, so its name is sent with its number.
+        # A restart policy is one object, so its name and retry count are sent together.
         together = setting.path[1] == "RestartPolicy" and any(
             live[name].path[1] == "RestartPolicy" for name in changed
         )

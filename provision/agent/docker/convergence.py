@@ -14,7 +14,7 @@ _PAUSED_STATES = ("paused", "rollback_paused")
 _POLL_INTERVAL = 0.3
 _MAX_SHOWN_ERRORS = 3  # how many different errors of a service's tasks are shown
 MAX_REFUSED_TASKS = 3
-"""How many tasks nodes may refuse for the same reason before waiting ends, if no task runs.
+"""Waiting fails once this many tasks were refused for the same reason and no task is running.
 
 Containers that start and exit do not count: they may need a service that is still starting."""
 
@@ -46,7 +46,7 @@ class Watch:
         self._earlier: Optional[Set[str]] = None
 
     def wait(self, seconds: float, emit: Callable[[str], None]) -> None:
-        """Wait until every service has had all its tasks for some time.
+        """Wait until all tasks are running. After a change, they must run for ``STABLE_SECONDS``.
 
         Parameters:
             seconds: the maximum time.
@@ -54,7 +54,7 @@ class Watch:
 
         Raises:
             ModuleFailed: an update stopped or was rolled back, no task of a service can start, or
-                the time is over. The message contains the reasons of failed tasks.
+                the timeout expired. The message contains the errors of failed tasks.
         """
         deadline = time.monotonic() + seconds
         since: Optional[float] = None
@@ -200,7 +200,7 @@ def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
     for service in services:
         tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
         failed = [task for task in tasks if (task.get("Status") or {}).get("Err")]
-        # Ended tasks explain more than tasks that wait for resources.
+        # Failed tasks have more useful errors than tasks that are waiting for resources.
         failed = [task for task in failed if _has_failed(task)] or failed
         if failed:
             failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)

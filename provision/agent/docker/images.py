@@ -97,7 +97,7 @@ def pull(engine: Engine, name: str, tag: str = "latest", platform: Optional[str]
 
 
 def push(engine: Engine, name: str, tag: str = "latest") -> bool:
-    """Push an image. Return whether its registry lacked any part. Raises the same as ``pull``."""
+    """Push an image. Return whether any layer was uploaded. Raises the same as ``pull``."""
     repository, tag = split_name(name, tag)
     path = f"/images/{repository}/push"
     # The Engine requires this header, even without credentials.

@@ -19,7 +19,7 @@ _IPAM = {"subnet": "Subnet", "gateway": "Gateway", "iprange": "IPRange"}
 
 
 def find_network(engine: Engine, name: str) -> Optional[Dict[str, Any]]:
-    """Return the network with exactly this name or ID and its containers, or None.
+    """Return the network with exactly this name or ID, including its containers, or None.
 
     Raises:
         ModuleFailed: several networks have this name.

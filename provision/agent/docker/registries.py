@@ -39,7 +39,7 @@ def is_id(name: str) -> bool:
 
 DOCKER_HUB = "https://index.docker.io/v1/"
 _HUB_NAMES = ("docker.io", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com")
-# The message of a helper program without credentials. Source: docker/docker-credential-helpers
+# What a credential helper prints if it finds nothing. Source: docker/docker-credential-helpers
 _NO_CREDENTIALS = "credentials not found"
 
 Credential = Dict[str, str]

@@ -64,10 +64,10 @@ class Parts:
         """Find what exists, without creating anything.
 
         Returns:
-            A command for each missing external object that creates it.
+            The commands that would create the missing external objects.
 
         Raises:
-            ModuleFailed: an existing object cannot become what the stack needs.
+            ModuleFailed: an existing object differs in a setting that cannot be changed.
         """
         external = []
         for entry in entries:
@@ -97,7 +97,7 @@ class Parts:
             try:
                 return self._engine.post(f"/{kind}/create", body)
             except EngineError as error:
-                # An object with this name was just removed, and its containers still end.
+                # A network with this name was just removed, and its containers are still stopping.
                 waiting = kind == "networks" and error.status == 409
                 if not waiting or time.monotonic() >= deadline:
                     raise

@@ -64,7 +64,7 @@ def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, An
 
 
 def spec_for_update(current: Mapping[str, Any], requested: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return the Spec to send. It keeps the counter of the Engine's restarts."""
+    """Return the Spec to send. It keeps ``ForceUpdate``, because a change restarts all tasks."""
     out = copy.deepcopy(dict(requested))
     forced = (current.get("TaskTemplate") or {}).get("ForceUpdate")
     if forced:

@@ -24,11 +24,11 @@ def attached(
     stdin: Optional[bytes] = None,
     emit: Callable[[str], None] = lambda text: None,
 ) -> Tuple[bytes, bytes]:
-    """Start something, and read its output until it ends. Return (stdout, stderr).
+    """Start a program, and read its output until it ends. Return (stdout, stderr).
 
     Parameters:
         terminal: whether it has a terminal. All output is then stdout.
-        stdin: its input, which then ends.
+        stdin: its input. Its stdin is closed afterward.
         emit: receives output as it arrives.
 
     Raises:
@@ -41,7 +41,7 @@ def attached(
         if stdin is not None:
             _send_stdin(connection.sock, stdin)
         parts: Dict[bool, List[bytes]] = {False: [], True: []}
-        # Read the response, not the socket, because its buffer may have the stream's beginning.
+        # Read the response, not the socket, which would miss data that is already buffered.
         for is_error, data in frames(answer.fp, terminal):
             parts[is_error].append(data)
             emit(data.decode("utf-8", "replace"))
@@ -89,7 +89,7 @@ def frames(file: Any, terminal: bool) -> Iterator[Tuple[bool, bytes]]:
 
 
 def demultiplexed(data: bytes) -> bytes:
-    """Return output and errors in their order, without the frames of the stream."""
+    """Return stdout and stderr interleaved, without the stream's frame headers."""
     out = []
     at = 0
     while at + _FRAME.size <= len(data):

@@ -88,7 +88,7 @@ def wait_active(engine: Engine, seconds: float) -> Membership:
 
 
 def require_manager(engine: Engine) -> Membership:
-    """Raises ModuleFailed unless this node is a manager that answers."""
+    """Raises ModuleFailed unless this node is an active manager."""
     member = membership(engine)
     if member.manager and member.active:
         return member

@@ -78,7 +78,7 @@ def _read(spec: Mapping[str, Any], path: Tuple[str, ...]) -> Any:
 
 
 def fixed_at_init(swarm: Mapping[str, Any], args: Mapping[str, Any]) -> List[str]:
-    """Return an error for each setting that differs but can only be set at initialization."""
+    """Return a warning for each setting that differs but can only be set at initialization."""
     out = []
     for param, key in (
         ("default_addr_pool", "DefaultAddrPool"),
@@ -95,7 +95,7 @@ def fixed_at_init(swarm: Mapping[str, Any], args: Mapping[str, Any]) -> List[str
 
 
 def other_address(member: Membership, requested: Optional[str]) -> List[str]:
-    """Return an error if the node has another address. An interface cannot be compared."""
+    """Return a warning if the node has a different address. Interface names are not compared."""
     host = (
         (requested or "").rsplit(":", 1)[0]
         if (requested or "").count(":") == 1
@@ -110,7 +110,7 @@ def other_address(member: Membership, requested: Optional[str]) -> List[str]:
 
 
 def other_swarm(member: Membership, args: Mapping[str, Any]) -> List[str]:
-    """Return an error if a token belongs to another swarm than the node."""
+    """Return a warning if the join token does not belong to the node's swarm."""
     if member.fits(args["join_token"]):
         return []
     other = "the join token belongs to another swarm or is older than the swarm's CA"

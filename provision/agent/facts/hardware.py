@@ -1,6 +1,6 @@
 """Facts about processors, memory and firmware.
 
-The names of enclosures are from SMBIOS (DMTF DSP0134), "System Enclosure or Chassis Types".
+The names of chassis types are from SMBIOS (DMTF DSP0134), "System Enclosure or Chassis Types".
 """
 
 from __future__ import annotations

@@ -174,14 +174,14 @@ def mounted_file_systems(timeout: float) -> List[Dict[str, Any]]:
 
 
 def _bind_mounts() -> Set[str]:
-    """Return mount points that do not show the root of a file system."""
+    """Return the mount points at which only a part of a file system is mounted."""
     rows = (line.split() for line in sources.read_lines(MOUNTINFO))
     return {_unescape(row[4]) for row in rows if len(row) > 4 and row[3] != "/"}
 
 
 def _add_sizes(entries: List[Dict[str, Any]], end: float) -> None:
     sizes: Dict[str, Dict[str, int]] = {}
-    # Local disks answer at once. For others, threads are used, because they may block forever.
+    # Local disks answer at once. Other file systems may block forever, so threads query them.
     waiting = [
         _start_size_query(e["mount"], sizes) for e in entries if not e["device"].startswith("/dev/")
     ]

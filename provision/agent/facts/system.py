@@ -44,7 +44,7 @@ def _userspace(machine: str, bits: str) -> str:
 
 
 def _fqdn(nodename: str) -> Dict[str, Any]:
-    """Return names as getfqdn does from /etc/hosts. A resolver may not answer, so none is used."""
+    """Return the FQDN and domain from /etc/hosts. DNS is not used, because a lookup may hang."""
     name = nodename
     if "." not in name:
         for line in sources.read_lines("/etc/hosts"):

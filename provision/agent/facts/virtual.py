@@ -1,4 +1,4 @@
-"""Find out whether this is a container or virtual machine, and whether it can run some itself."""
+"""Find out whether this is a container or virtual machine, and whether it is a hypervisor."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ _HOSTING_VENDORS = (
     "Nutanix",
 )
 
-# To save 4 ms at each start of an agent, a pattern is only compiled if the text before it occurs,
-# and names are compared without patterns.
+# To save 4 ms at each start of an agent, a pattern is only compiled if the substring in the first
+# column occurs, and firmware names are compared as plain strings.
 _CGROUPS = (
     ("/docker", r"/docker(/|-[0-9a-f]+\.scope)", "docker"),
     ("lxc", r"/lxc/|/machine\.slice/machine-lxc", "lxc"),
     ("containerd", r"/system\.slice/containerd\.service", "containerd"),
 )
 _FIRMWARE = (
-    # File, complete values, beginnings, type.
+    # Each row has a DMI file, exact values, prefixes, and the virtualization type.
     ("product_name", ("KVM", "KVM Server", "Bochs", "AHV"), (), "kvm"),
     ("product_name", ("RHEV Hypervisor",), (), "RHEV"),
     ("product_name", (), ("VMware",), "VMware"),
@@ -52,7 +52,7 @@ _PROCESSORS = (
 
 
 def collect() -> Dict[str, Any]:
-    """Return all signs of a guest. The first one determines the type."""
+    """Return the virtualization facts. The first technology detected determines the type."""
     guest = _containers()
     kind, role = (guest[0], "guest") if guest else ("NA", "NA")
     if _CONTAINERS.intersection(guest):

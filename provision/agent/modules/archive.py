@@ -170,7 +170,7 @@ def _members(paths: List[str], root: str, dest: str, patterns: List[str]) -> Lis
             add(os.path.join(path, name))
 
     for path in paths:
-        # The name of a given directory is not part of the names in the archive.
+        # A directory listed in `path` gets no entry of its own, only its content does.
         if os.path.isdir(path):
             add_content(path)
         else:
@@ -184,7 +184,7 @@ def _write(task: ModuleTask, dest: str, members: List[Tuple[str, str]], single: 
         return True
     try:
         with safe_path.pinned_name(dest) as name:
-            # gzip stores the name of the file in it.
+            # Use the final name in a temporary folder, because gzip stores it in its header.
             folder = tempfile.mkdtemp(prefix=".provision-", dir=os.path.dirname(name))
             try:
                 with safe_path.pinned_name(f"{folder}/{os.path.basename(dest)}") as temporary:

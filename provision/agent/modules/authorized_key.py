@@ -91,7 +91,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         os.path.join(account.pw_dir, ".ssh", "authorized_keys") if account else None
     )
     result: Dict[str, Any] = {"changed": False, "user": args["user"], "key": args["key"]}
-    # Accept such keys as Ansible does, because examples of roles contain them.
+    # Like Ansible, accept unreadable keys, because roles use them as placeholders in examples.
     useless = [key for key in requested if not key.readable] if present else []
     if useless:
         text = "sshd cannot read this key, so nobody can log in with it: {}"

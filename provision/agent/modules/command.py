@@ -115,7 +115,7 @@ def _execute(
     stdin = args["stdin"]
     if stdin is not None and args["stdin_add_newline"]:
         stdin += "\n"
-    start = dt.datetime.now()  # noqa: DTZ005  (the node's local time, as Ansible gives)
+    start = dt.datetime.now()  # noqa: DTZ005  (the node's local time, as in Ansible)
     result["changed"] = True
     try:
         completed = task.run(command, cwd=chdir, stdin=stdin, executable=executable)

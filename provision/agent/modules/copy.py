@@ -85,8 +85,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if args["content"] is not None:
         content = args["content"].encode("utf-8", "surrogateescape")
     elif args["content_follows"]:
-        # The checksum is needed to compare the content with the current file before all has
-        # arrived.
+        # Streaming needs a checksum, because the file is compared before all content has arrived.
         content = task.content if args["checksum"] and not task.diff else task.blob
     checksum = args["checksum"]
     if isinstance(content, bytes):
@@ -186,7 +185,7 @@ def _remote(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _destination(task: ModuleTask, name: Optional[str]) -> str:
-    """Return the file that dest names, and create its folder if dest is one."""
+    """Return the file that dest names, and create dest as a folder if it ends with /."""
     dest: str = task.args["dest"]
     folder = dest.endswith("/")
     if folder or os.path.isdir(dest):
@@ -262,7 +261,7 @@ def put(
 
 
 def _has_content(path: str, checksum: str, size: Optional[int]) -> bool:
-    """Return whether a file has this content. Its size may also be known."""
+    """Return whether a file has this checksum. If a size is given, it is compared first."""
     if size is not None and os.path.getsize(path) != size:
         return False
     return files.digest(path) == checksum

@@ -1,4 +1,4 @@
-"""Packages of Fedora, RHEL and their derivatives, through dnf."""
+"""Manage packages on Fedora, RHEL and their derivatives with dnf."""
 
 from __future__ import annotations
 
@@ -158,7 +158,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 def _installation(
     task: ModuleTask, names: List[str], present: List[rpm.Package], latest: bool
 ) -> Tuple[List[List[str]], List[str]]:
-    """Return dnf's runs for state=present and latest, and notes for the results."""
+    """Return the dnf commands for state=present and latest, and notes for the results."""
     if names == ["*"] and latest:
         return [["upgrade"]], []
     installed_specs = {spec for package in present for spec in package.specs()}
@@ -178,7 +178,7 @@ def _installation(
 def _removal(
     task: ModuleTask, names: List[str], present: List[rpm.Package]
 ) -> Tuple[List[List[str]], List[str]]:
-    """Return dnf's runs for state=absent, and notes for the results."""
+    """Return the dnf commands for state=absent, and notes for the results."""
     if any(map(_is_file, names)):
         message = "Cannot remove paths -- please specify package name."
         raise task.fail(message, results=[])
@@ -210,7 +210,7 @@ def _is_installed(task: ModuleTask, name: str, installed_specs: "set[str]") -> b
 
 
 def _is_older(task: ModuleTask, name: str, present: List[rpm.Package]) -> bool:
-    """Return whether to install this would replace a newer version."""
+    """Return whether installing this package would replace a newer version."""
     file = name.rpartition("/")[2]
     if not any(file.startswith(package.name + "-") for package in present):
         return False
@@ -242,7 +242,7 @@ def _failure(task: ModuleTask, words: List[str], rc: int, text: str) -> ModuleFa
 
 
 def _dnf(task: ModuleTask, words: List[str], plan: bool = False) -> Completed:
-    """Run dnf with the task's options. A plan changes nothing."""
+    """Run dnf with the task's options. With ``plan``, this is a dry run."""
     answer = "--assumeno" if plan else "--assumeyes"
     command = [_program(task), words[0], answer, *_options(task, words[0]), *words[1:]]
     return task.run(command, env={"LC_ALL": "C.UTF-8", "LANGUAGE": "C", "COLUMNS": "200"})
@@ -287,7 +287,7 @@ def _options(task: ModuleTask, command: str) -> List[str]:
 
 
 def _words(value: Any) -> List[str]:
-    """Return the parts of a parameter that may be a text, a list, or a list of lists as texts."""
+    """Return the items of a comma-separated string, or of a list of such strings."""
     texts = value if isinstance(value, list) else [value or ""]
     return [part.strip() for text in texts for part in text.split(",") if part.strip()]
 

@@ -72,7 +72,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         text = args["stdin"]
         newline = "\n" if args["stdin_add_newline"] and not text.endswith("\n") else ""
         stdin = (text + newline).encode("utf-8", "surrogateescape")
-    # The program may run for any time without output.
+    # The program may be silent for a long time, so there is no timeout.
     out, err = attached(
         engine.waiting(), f"/exec/{identity}/start", start, args["tty"], stdin, task.emit
     )

@@ -111,7 +111,7 @@ def _fetch(task: ModuleTask, engine: Engine, actions: List[str]) -> None:
     if args["source"] == "build":
         actions.append(f"Built image {name} from {args['build']['path']}")
         if not task.check:
-            # tarfile costs 10 ms, which tasks that do not build are spared.
+            # Only tasks that build an image need this import.
             from provision.agent.docker.build import build
 
             build(engine, name, args["build"])

@@ -98,7 +98,10 @@ run = with_engine(_run)
 def _replaced(
     task: ModuleTask, change: _Change, network: Dict[str, Any]
 ) -> Optional[Dict[str, Any]]:
-    """Return None if the network has to be recreated, because an Engine cannot change one."""
+    """Return the network, or remove it and return None if it has to be recreated.
+
+    An Engine cannot change an existing network.
+    """
     changed = differences(network, task.args)
     if not changed and not task.args["force"]:
         return network

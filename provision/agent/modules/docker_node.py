@@ -105,7 +105,7 @@ def _wait_for_role(
             member = membership(engine)
             if member.active and not member.manager:
                 return None
-            # A demoted leader hands over first. Meanwhile no manager can answer.
+            # Demoting the leader starts a leader election, during which no manager can answer.
             passing = error.status == 503 or "leader" in error.reason
             if not passing or time.monotonic() >= deadline:
                 raise

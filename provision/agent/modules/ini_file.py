@@ -161,7 +161,7 @@ class Style(NamedTuple):
 
 
 class Section:
-    """A section with its header's line, or None before the first header, and its lines."""
+    """A section's header and lines. The part before the first header has no name or header."""
 
     def __init__(self, name: Optional[str], header: Optional[str]) -> None:
         self.name = name

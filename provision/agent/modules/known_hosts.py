@@ -103,7 +103,7 @@ def _write(task: ModuleTask, path: str, text: str) -> None:
 
 
 def _requested_keys(task: ModuleTask, name: str) -> List[_Entry]:
-    """Return the task's keys. Raises ModuleFailed if they are invalid or of another host."""
+    """Return the task's keys. Raises ModuleFailed if they are invalid or for another host."""
     text = task.args["key"] or ""
     lines = [line.strip() for line in text.splitlines()]
     entries = [_entry(line) for line in lines if line and not line.startswith("#")]

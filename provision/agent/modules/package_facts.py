@@ -57,5 +57,5 @@ def _of_apt() -> Iterator[Dict[str, str]]:
 def _of_rpm(task: ModuleTask) -> Iterator[Dict[str, str]]:
     for package in rpm.installed(task):
         details = package._asdict()
-        details["epoch"] = "None" if package.epoch == "0" else package.epoch  # as Ansible has it
+        details["epoch"] = "None" if package.epoch == "0" else package.epoch  # as in Ansible
         yield dict(details, source="rpm")

@@ -113,7 +113,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def join_specifiers(words: List[str]) -> List[str]:
-    """Join names and version specifiers that a list with commas has separated."""
+    """Rejoin requirements such as ``foo>=1,<2`` that were split at their commas."""
     out: List[str] = []
     for word in words:
         if out and _SPECIFIER.match(word):
