@@ -18,22 +18,22 @@ from provision.transport.session import Reply, Request
 from provision.transport.startup import Inbox
 from provision.transport.target import Target
 
-SILENCE = 10.0
-"""Seconds without data, while an answer is due, before the agent is pinged."""
-PATIENCE = 3
-"""The session ends after this many periods of silence in a row."""
+PING_AFTER_SECONDS = 10.0
+"""Seconds of silence before the agent is pinged, if a request is waiting for its reply."""
+MAX_SILENT_PERIODS = 3
+"""The session ends after this many consecutive periods of ``PING_AFTER_SECONDS`` without data."""
 TIMEOUT_GRACE = 30.0
-"""Seconds beyond a request's timeout for the node to stop the module and report it."""
+"""Seconds that the node gets after a request's timeout to stop the module and reply."""
 REQUESTS_PER_PACKET = 8
-"""Requests in one packet. Sending them one by one takes 10% more of the controller's CPU time, and
-with larger packets the node would start later."""
+"""The maximum number of requests per packet. Sending them one by one takes 10% more of the
+controller's CPU time, and with larger packets the node would start later."""
 CHUNK_SIZE = 1 << 18
 """Larger content is sent in chunks of this size, and not copied into the packet of its request."""
 
 
 @dataclass(slots=True)
 class _Pending:
-    """A request without a reply. It does not keep the content, to free its memory.
+    """A request that is waiting for its reply. To save memory, its content is not kept.
 
     Parameters:
         timeout: seconds that its module may run, or None for no limit.
@@ -52,7 +52,7 @@ class AgentSession:
 
     Parameters:
         facts: the facts in the agent's hello.
-        inbox: the channel's data after the hello.
+        inbox: the data that has arrived after the hello.
         where: ``user@address:port`` for messages.
         hang_up: closes the underlying connection. Called when the other side does not answer,
             because a new session must not use the same connection.
@@ -181,7 +181,7 @@ class AgentSession:
             )
         except TimeoutError:
             self._break(
-                f"the node has not answered for {SILENCE * PATIENCE:g} s",
+                f"the node has not answered for {PING_AFTER_SECONDS * MAX_SILENT_PERIODS:g} s",
                 "the node is down, unreachable or badly overloaded",
                 hang_up=True,
             )
@@ -196,11 +196,11 @@ class AgentSession:
         while len(self._inbox.buffer) < size:
             remaining = self._time_left()
             try:
-                if not self._inbox.fill(min(SILENCE, remaining)):
+                if not self._inbox.fill(min(PING_AFTER_SECONDS, remaining)):
                     raise EOFError
                 self._silences = 0
             except TimeoutError:
-                if remaining > SILENCE:
+                if remaining > PING_AFTER_SECONDS:
                     self._count_silence()
         return self._inbox.take(size)
 
@@ -219,7 +219,7 @@ class AgentSession:
         with self._state:
             due = bool(self._pending)
         self._silences = self._silences + 1 if due else 0
-        if self._silences >= PATIENCE:
+        if self._silences >= MAX_SILENT_PERIODS:
             raise TimeoutError
         if self._silences == 1:
             # Use another thread, because a node that accepts no data would block this one.

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from paramiko.ssh_exception import AuthenticationException
     from paramiko.transport import Transport
 
-LOCKED = "needs a passphrase"
-WRONG = "needs a passphrase, and the password is not it"
+PASSPHRASE_MISSING = "needs a passphrase"
+PASSPHRASE_WRONG = "needs a passphrase, and the password is not it"
 
 
 def authenticate(transport: Transport, hop: Hop, host: str) -> None:
@@ -73,8 +73,8 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
             yield str(path), key
         else:
             tried.append(f"{path} ({problem})")
-            locked = locked or problem in (LOCKED, WRONG)
-    # The agent may have an unlocked copy of a key with a passphrase.
+            locked = locked or problem in (PASSPHRASE_MISSING, PASSPHRASE_WRONG)
+    # ssh-agent may have an unlocked copy of a passphrase-protected key.
     if hop.use_agent or locked:
         from paramiko.agent import Agent
 
@@ -101,7 +101,7 @@ def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
         except (ValueError, SSHException, UnknownKeyType, UnsupportedAlgorithm):
             if passphrase is None:
                 return None, "is not a private key that can be read"
-    return None, WRONG if password else LOCKED
+    return None, PASSPHRASE_WRONG if password else PASSPHRASE_MISSING
 
 
 def _refused(hop: Hop, host: str, tried: list[str], accepted: list[str]) -> Unreachable:

@@ -58,9 +58,11 @@ _REFUSALS = (
 
 
 class Elevated(NamedTuple):
-    """Parameters:
-    argv: the complete command.
-    prompt: the text of the password prompt, if there may be one.
+    """A command that is wrapped in sudo or su.
+
+    Parameters:
+        argv: the complete command.
+        prompt: the text of the password prompt, or None if no prompt is expected.
     """
 
     argv: list[str]
@@ -72,7 +74,7 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
 
     Raises:
         UsageError: a method other than sudo and su, a user that would be read as an option, or
-            flags with an open quote.
+            flags with an unclosed quote.
     """
     if become.user.startswith("-"):
         raise UsageError(f"{become.user!r} cannot be a user name", hint="correct become_user")

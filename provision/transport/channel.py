@@ -10,13 +10,13 @@ from typing import Protocol
 
 @contextlib.contextmanager
 def limited(seconds: float, close: Callable[[], object]) -> Iterator[threading.Event]:
-    """Close a connection unless the body ends in time, so that nothing in it blocks forever.
+    """Close a connection if the ``with`` block takes too long, so that it cannot hang forever.
 
     Paramiko has no timeout for some calls, and sending blocks while the other side accepts no
     data.
 
     Yields:
-        An event that is set once the time is over.
+        An event that is set when the timeout expires.
     """
     over = threading.Event()
 
@@ -37,7 +37,7 @@ class Channel(Protocol):
     """A program's stdin and its stdout with stderr mixed in."""
 
     def recv(self, timeout: float) -> bytes:
-        """Return some bytes, or ``b""`` at the end. Raises TimeoutError after that many seconds."""
+        """Return some bytes, or ``b""`` at EOF. Raises TimeoutError if nothing arrives in time."""
         ...
 
     def send(self, data: bytes | memoryview) -> None:
@@ -45,7 +45,7 @@ class Channel(Protocol):
         ...
 
     def exit_status(self, timeout: float) -> int | None:
-        """Return the ended program's status (negative: a signal), or None if it is not known."""
+        """Return the exit status (negative for a signal), or None if it is not known."""
         ...
 
     def close(self) -> None:
@@ -68,7 +68,7 @@ class Connection(Protocol):
     def alive(self) -> bool: ...
 
     def start(self, argv: Sequence[str]) -> Channel:
-        """Raises Unreachable."""
+        """Start a program. Raises Unreachable."""
         ...
 
     def runner(self) -> object:

@@ -1,7 +1,6 @@
 """Read the pinned keys of hosts from OpenSSH's known_hosts files, and check keys against them.
 
-See sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines with certificate authorities are not supported
-and ignored.
+See sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT". Lines with certificate authorities are ignored.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ class KnownKey(NamedTuple):
     Parameters:
         kind: such as ``ssh-ed25519``.
         blob: the public key in binary form.
-        file, line: the place of the entry.
+        file, line: the location of the entry.
     """
 
     kind: str
@@ -108,7 +107,7 @@ def _hash_matches(pattern: str, name: str) -> bool:
     return hmac.compare_digest(hmac.new(salt, name.encode(), hashlib.sha1).digest(), digest)
 
 
-_RSA = ("rsa-sha2-512", "rsa-sha2-256")
+_RSA_ALGORITHMS = ("rsa-sha2-512", "rsa-sha2-256")
 
 
 def pinned_keys(hop: Hop) -> list[KnownKey]:
@@ -116,10 +115,10 @@ def pinned_keys(hop: Hop) -> list[KnownKey]:
 
 
 def preferred_types(keys: Sequence[KnownKey], available: Sequence[str]) -> list[str]:
-    """Return the types of pinned keys first, so that the server shows a key that is known."""
+    """Return the key types, pinned ones first, so that the server presents a known key."""
     key_types: list[str] = []
     for key in keys:
-        key_types += _RSA if key.kind == "ssh-rsa" else (key.kind,)
+        key_types += _RSA_ALGORITHMS if key.kind == "ssh-rsa" else (key.kind,)
     first = [kind for kind in dict.fromkeys(key_types) if kind in available]
     return first + [kind for kind in available if kind not in first]
 

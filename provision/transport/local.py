@@ -16,7 +16,7 @@ from provision.transport.target import Target
 
 
 class LocalChannel:
-    """Implements ``channel.Channel`` with a pair of sockets, because closing one ends a read."""
+    """Implements ``channel.Channel`` with a socket pair, whose shutdown interrupts a read."""
 
     def __init__(self, process: subprocess.Popen[bytes], end: socket.socket) -> None:
         self._process = process

@@ -14,11 +14,11 @@ MAX_HANDSHAKES = 32
 handshakes would all finish late and exceed their timeouts."""
 MAX_LOGINS_PER_SERVER = 8
 """How many logins to one server may run at the same time. By default, sshd refuses connections
-while ten others log in (MaxStartups)."""
+while ten other logins are in progress (MaxStartups)."""
 
 
 class Server:
-    """A server that receives several logins."""
+    """The state that all logins to one server share."""
 
     def __init__(self) -> None:
         self.turns = threading.BoundedSemaphore(MAX_LOGINS_PER_SERVER)
@@ -30,7 +30,7 @@ class Server:
         self._since, self._reason = time.monotonic(), reason
 
     def refuse_if_silent(self, began: float, host: str) -> None:
-        """Raises Unreachable if the server has not answered another login since ``began``."""
+        """Raises Unreachable if another login has failed to reach the server since ``began``."""
         if self._reason is not None and self._since >= began:
             raise Unreachable(self._reason.message, hint=self._reason.hint, host=host)
 
@@ -41,7 +41,7 @@ _lock = threading.Lock()
 
 
 class Deadline:
-    """The end of a login's time. Waiting for a turn does not count."""
+    """The deadline of a login. Time spent waiting for other logins does not count."""
 
     def __init__(self, seconds: float) -> None:
         self._end = time.monotonic() + seconds
@@ -56,18 +56,18 @@ class Deadline:
         return time.monotonic() >= self._end
 
     def turn(self) -> contextlib.AbstractContextManager[None]:
-        """Wait for a turn among all handshakes."""
+        """Wait until fewer than ``MAX_HANDSHAKES`` handshakes are running."""
         return self._waiting(_all)
 
     @contextlib.contextmanager
     def turn_at(self, address: str, port: int, host: str) -> Iterator[Server]:
-        """Wait for a turn among all logins to one server.
+        """Wait until fewer than ``MAX_LOGINS_PER_SERVER`` logins to this server are running.
 
         Parameters:
             host: the host that the login is for.
 
         Raises:
-            Unreachable: the server did not answer another login meanwhile.
+            Unreachable: another login failed to reach the server while this one was waiting.
         """
         with _lock:
             server = _servers.setdefault((address, port), Server())

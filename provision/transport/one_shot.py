@@ -26,8 +26,8 @@ from provision.transport.session import Reply, Request
 from provision.transport.startup import StartUp
 from provision.transport.target import Become, CommandRunner, Target
 
-_NEED = f"{MAGIC} need".encode()
-# sudo may not need the password, so a shell reads up to the line after it.
+_PAYLOAD_REQUEST = f"{MAGIC} need".encode()
+# sudo may leave the password unread, so a shell discards the input up to a marker line after it.
 _SKIP_PASSWORD = 'while read -r line; do [ "$line" = "$0" ] && exec "$@"; done'
 
 
@@ -36,7 +36,7 @@ class OneShotSession:
 
     Parameters:
         runner: runs commands on the host.
-        may_install: returns when the agent may be installed on the node, or raises.
+        may_install: blocks until installing the agent is allowed, and raises if it is denied.
     """
 
     alive = True
@@ -141,12 +141,12 @@ class _Exchange:
             self._command, self._password + code + self._frames
         )
         if code:
-            _, _, out = out.partition(_NEED)
+            _, _, out = out.partition(_PAYLOAD_REQUEST)
         yield out if MAGIC.encode() in out else out + err
 
 
 def elevated_command(argv: list[str], become: Become | None) -> tuple[str, bytes]:
-    """Return a shell line that runs a program as another user, and its input for the password."""
+    """Return a command that runs a program as another user, and the stdin with the password."""
     if become is None:
         return shlex.join(argv), b""
     if become.password is None:

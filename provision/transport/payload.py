@@ -15,13 +15,13 @@ from pathlib import Path
 import provision.agent
 from provision.agent import loader
 
-EPOCH = (1980, 1, 1, 0, 0, 0)
+ZIP_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 HASH_LENGTH = 32
 _reading = threading.Lock()
 
 # Python 2 must be able to parse this line. It contains no single quote, newline or exclamation
 # mark, because it passes through the user's login shell, which may be csh.
-_BOOT = (
+_BOOTSTRAP_TEMPLATE = (
     "import sys;"
     "sys.path=[p for p in sys.path if p];"
     "import os,zlib,base64;"
@@ -61,13 +61,13 @@ class Payload:
         return [python, "-S", "-E", "-X", "utf8", "-c", _boot(), self.name, self.checksum]
 
     def zipped(self) -> bytes:
-        """Return the zip for nodes without the code. Equal files give equal bytes."""
+        """Return the zip for nodes that lack the code. The zip is reproducible."""
         import zipfile
 
         out = io.BytesIO()
         with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
             for name, content in self.files.items():
-                entry = zipfile.ZipInfo(name, EPOCH)
+                entry = zipfile.ZipInfo(name, ZIP_TIMESTAMP)
                 entry.external_attr = 0o600 << 16
                 entry.compress_type = zipfile.ZIP_DEFLATED
                 archive.writestr(entry, content)
@@ -98,4 +98,4 @@ def _read() -> Payload:
 def _boot() -> str:
     source = base64.b64encode(zlib.compress(Path(loader.__file__).read_bytes(), 9)).decode()
     magic = '"' + loader.MAGIC.replace("\n", "\\n") + '"'
-    return _BOOT.format(magic=magic, old='" old %d.%d\\n"', source=f'"{source}"')
+    return _BOOTSTRAP_TEMPLATE.format(magic=magic, old='" old %d.%d\\n"', source=f'"{source}"')

@@ -22,7 +22,7 @@ from provision.transport.target import Become, Target
 if TYPE_CHECKING:
     from provision.transport.one_shot import OneShotSession
 
-CLOSING = 3.0
+CLOSE_TIMEOUT = 3.0
 """The maximum number of seconds that close() waits."""
 
 
@@ -37,7 +37,7 @@ T = TypeVar("T", bound=_Closable)
 
 
 class Shelf(Generic[T]):
-    """Objects by key. Each is opened once for all threads, and opened again if it is dead."""
+    """A thread-safe cache that opens one object per key, and reopens it if it has died."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -74,7 +74,7 @@ class Shelf(Generic[T]):
         future.set_result(item)
 
     def take(self, matches: Callable[[Hashable], bool]) -> list[T]:
-        """Remove and return the objects with these keys."""
+        """Remove and return the objects whose keys match."""
         with self._lock:
             keys = [k for k, f in self._items.items() if matches(k) and f.done()]
             return [self._items.pop(key).result() for key in keys]
@@ -86,7 +86,7 @@ class Shelf(Generic[T]):
 
 
 class _Gate:
-    """Holds back agents that would change their nodes until this is allowed."""
+    """Delays installing the agent on nodes until the installation is allowed or denied."""
 
     def __init__(self) -> None:
         self._decided = threading.Event()
@@ -164,7 +164,7 @@ class SessionPool:
         become: Become | None = None,
         timeout: float | None = None,
     ) -> tuple[int, str, str]:
-        """Run a shell line without the agent. Raises Unreachable, TaskFailed."""
+        """Run a shell command without the agent. Raises Unreachable, TaskFailed."""
         if target.plugin is not None:
             from provision.transport.one_shot import elevated_command
 
@@ -230,6 +230,6 @@ def _close_all(items: list[T]) -> None:
     threads = [threading.Thread(target=item.close, daemon=True) for item in items]
     for thread in threads:
         thread.start()
-    deadline = time.monotonic() + CLOSING
+    deadline = time.monotonic() + CLOSE_TIMEOUT
     for thread in threads:
         thread.join(max(0.0, deadline - time.monotonic()))

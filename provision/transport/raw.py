@@ -15,7 +15,7 @@ from provision.transport.channel import Connection, limited
 from provision.transport.target import Become, Target
 
 OUTPUT_LIMIT = 8 * 1024 * 1024
-"""The maximum output in characters. Invoke copies all output for each new piece."""
+"""The maximum output in characters. Invoke copies the whole output whenever more arrives."""
 TIMEOUT_GRACE = 30.0
 """Seconds after the timeout before the connection is closed."""
 

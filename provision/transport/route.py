@@ -22,7 +22,7 @@ _INCLUDE = re.compile(r"^\s*include[\s=]+(.+)$", re.IGNORECASE)
 
 @dataclass(frozen=True, slots=True)
 class Hop:
-    """One SSH server on the way, with all its settings.
+    """A jump host or the target's own SSH server, with all its settings.
 
     Parameters:
         name: its name in known_hosts, which is its address unless HostKeyAlias is set.
@@ -59,8 +59,7 @@ def route(target: Target) -> list[Hop]:
     """Return the hops to a target in order. The last one is the target.
 
     Raises:
-        UsageError: an ssh_config or jump host is invalid, or a name could act as something else in
-            a ProxyCommand.
+        UsageError: an ssh_config or jump host is invalid, or a name is unsafe in a ProxyCommand.
     """
     try:
         return _route(target)
@@ -153,7 +152,7 @@ def _read_config(target: Target) -> SSHConfig:
 
 
 def _lines(path: Path, depth: int) -> list[str]:
-    """Return the file with its Include lines replaced, which Paramiko does not support."""
+    """Return the file's lines with each Include expanded, because Paramiko does not do this."""
     try:
         text = path.read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -16,10 +16,10 @@ from provision.transport.channel import Channel, limited
 from provision.transport.payload import payload
 from provision.transport.target import Become, Target
 
-PATIENCE = 60.0
+START_TIMEOUT = 60.0
 """Seconds for the node to start Python and install the agent."""
-NOISE_LIMIT = 256 * 1024
-_LINE = re.compile(re.escape(MAGIC.encode()) + rb" (\w+) ([^\n]*)\n")
+LOGIN_OUTPUT_LIMIT = 256 * 1024
+_STATUS_LINE = re.compile(re.escape(MAGIC.encode()) + rb" (\w+) ([^\n]*)\n")
 
 
 @dataclass(slots=True)
@@ -30,7 +30,7 @@ class Inbox:
     buffer: bytearray
 
     def fill(self, timeout: float) -> bool:
-        """Wait for more data. Return False at the end. Raises TimeoutError."""
+        """Wait for more data. Return False at EOF. Raises TimeoutError."""
         data = self.channel.recv(timeout)
         self.buffer += data
         return bool(data)
@@ -46,7 +46,7 @@ class StartUp:
 
     Parameters:
         where: ``user@address:port`` for messages.
-        may_install: returns when the agent may be installed on the node, or raises.
+        may_install: blocks until installing the agent is allowed, and raises if it is denied.
         become, prompt: the other user, and the password prompt to answer.
     """
 
@@ -66,7 +66,7 @@ class StartUp:
         self._become = become
         self._prompt = prompt
         self._inbox = Inbox(channel, bytearray())
-        self._deadline = time.monotonic() + PATIENCE
+        self._deadline = time.monotonic() + START_TIMEOUT
         self._password_sent = False
 
     def run(self) -> tuple[dict[str, Any], Inbox]:
@@ -80,7 +80,7 @@ class StartUp:
             return self._handshake()
         except TimeoutError:
             raise self._failed(
-                f"the agent did not start within {PATIENCE:g} s",
+                f"the agent did not start within {START_TIMEOUT:g} s",
                 "the node may be overloaded, or its login shell may wait for input",
             ) from None
         except EOFError:
@@ -101,9 +101,9 @@ class StartUp:
                 return facts, self._inbox
             if status == "need":
                 self._may_install()
-                self._deadline = time.monotonic() + PATIENCE
+                self._deadline = time.monotonic() + START_TIMEOUT
                 data = payload().zipped()
-                with limited(PATIENCE, self._channel.close) as over:
+                with limited(START_TIMEOUT, self._channel.close) as over:
                     try:
                         self._channel.send(len(data).to_bytes(8, "big") + data)
                     except OSError:
@@ -122,12 +122,12 @@ class StartUp:
         """Return the loader's next line, and skip the output of login scripts."""
         buffer = self._inbox.buffer
         while True:
-            if match := _LINE.search(buffer):
+            if match := _STATUS_LINE.search(buffer):
                 status, detail = match[1].decode(), match[2].decode("utf-8", "replace")
                 del buffer[: match.end()]
                 return status, detail.strip()
             self._answer_prompt(buffer)
-            if len(buffer) > NOISE_LIMIT:
+            if len(buffer) > LOGIN_OUTPUT_LIMIT:
                 raise self._failed(
                     "the node prints endless output instead of starting the agent",
                     "a login script (.bashrc) must not print anything without a terminal",
@@ -186,7 +186,7 @@ class StartUp:
         )
 
     def _cannot_become(self, reason: str, hint: str) -> TaskFailed:
-        """Return a failed task instead of an unreachable host, as Ansible does."""
+        """Return the error for a refusal by sudo or su. As in Ansible, it only fails the task."""
         assert self._become is not None
         method, user = self._become.method, self._become.user
         message = f"{self._where}: cannot become {user} with {method}: {reason}"

@@ -9,7 +9,7 @@ from typing import Protocol
 from provision.errors import UsageError
 
 CONNECTIONS = ("ssh", "local")
-SSH = ("smart", "paramiko", "paramiko_ssh")
+SSH_ALIASES = ("smart", "paramiko", "paramiko_ssh")
 """Ansible's other names for ssh."""
 
 BECOME_METHODS = ("sudo", "su")
@@ -24,7 +24,7 @@ _JUMP = re.compile(r"(?:ssh://)?(?:([^@\s]+)@)?(\[[^\]]+\]|[^:@\s\[\]]+)(?::(\d+
 
 
 def check_names(host: str, user: str | None = None) -> None:
-    """Refuse names that would act as something else in a command line or a configuration file.
+    """Refuse names that could inject commands or options into a command line or ssh_config.
 
     Raises:
         UsageError: a name is invalid.
@@ -75,7 +75,7 @@ class CommandRunner(Protocol):
     """Runs commands on one host. Equal objects reach the same host in the same way."""
 
     def run(self, command: str, stdin: bytes) -> tuple[int, bytes, bytes]:
-        """Run a shell line, and return its status and output. Raises Unreachable or TaskFailed."""
+        """Run a shell command. Return its status and output. Raises Unreachable or TaskFailed."""
         ...
 
 
@@ -84,7 +84,7 @@ class Target:
     """One way to reach one host.
 
     Parameters:
-        name: the inventory's name, for messages.
+        name: the host's name in the inventory, for messages.
         connection: ``ssh``, ``local``, or the name of a connection plugin.
         address: host name or IP address. Default: the name.
         port, user: None uses ssh_config, or else 22 and the current user.

@@ -16,7 +16,7 @@ from provision.runner.options import RunOptions
 from provision.transport.target import (
     BECOME_METHODS,
     CONNECTIONS,
-    SSH,
+    SSH_ALIASES,
     Become,
     CommandRunner,
     Target,
@@ -117,7 +117,7 @@ def resolve(
         python = None
     name = str(kind)
     kind = name.rpartition(".")[2]
-    if kind in SSH:
+    if kind in SSH_ALIASES:
         kind = "ssh"
     if kind not in CONNECTIONS and find_plugin is not None:
         keywords = {

@@ -32,9 +32,9 @@ def read_access(target: Target) -> HostAccess:
 
 @contextmanager
 def with_access_files(access: HostAccess) -> Iterator[list[Hop]]:
-    """Yield the hops, with their files in a private folder while the body runs.
+    """Write the hops' files to a private temporary folder, and yield hops that use these copies.
 
-    Errors contain the files' names on the controller.
+    Error messages show the original paths on the controller.
     """
     with tempfile.TemporaryDirectory(prefix="provision-") as root:
         for name, content in access.files.items():

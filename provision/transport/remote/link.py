@@ -15,9 +15,9 @@ from provision.errors import Unreachable
 from provision.transport.remote import worker
 from provision.transport.remote.messages import Envelope, Order, Update
 
-PATIENCE = 10.0
+LONG_POLL_SECONDS = 10.0
 """Seconds that a worker waits for updates before it returns an empty list."""
-SILENCE = 45.0
+WORKER_TIMEOUT = 45.0
 """Seconds without an answer after which a worker counts as dead."""
 
 
@@ -42,10 +42,10 @@ class _Pending:
 
 
 class WorkerLink:
-    """Orders to one worker.
+    """Sends orders to one worker, and receives their results.
 
     Parameters:
-        run: the run's number on the workers.
+        run: the run's ID on the workers.
     """
 
     def __init__(self, client: Client, address: str, run: str) -> None:
@@ -136,7 +136,7 @@ class WorkerLink:
     def _listen(self) -> None:
         after = 0
         while self._broken is None:
-            envelope = self._ask(worker.updates, after, PATIENCE)
+            envelope = self._ask(worker.updates, after, LONG_POLL_SECONDS)
             if envelope is None:
                 return
             try:
@@ -147,16 +147,16 @@ class WorkerLink:
                 self.give_up(f"its answer cannot be read: {type(error).__name__}: {error}")
 
     def _watch(self) -> None:
-        """Stop using a worker that hangs, whose connection stays open."""
+        """Stop using a worker that hangs without closing its connection."""
         with self._changed:
             while self._broken is None:
-                self._changed.wait(SILENCE / 9)
-                if time.monotonic() - self._heard > SILENCE:
+                self._changed.wait(WORKER_TIMEOUT / 9)
+                if time.monotonic() - self._heard > WORKER_TIMEOUT:
                     break
-        self.give_up(f"it was silent for {SILENCE:g} s")
+        self.give_up(f"it was silent for {WORKER_TIMEOUT:g} s")
 
     def _ask(self, function: Callable[..., Any], *args: Any) -> Any:
-        """Return a function's result on the worker. Give the worker up if it does not answer."""
+        """Call a function on the worker and return its result. Stop using a worker that fails."""
         try:
             answers = self._client.run(function, self._run, *args, workers=[self.address])
         except Exception as error:  # noqa: BLE001 - the worker cannot be used after any error

@@ -12,7 +12,7 @@ from provision.transport.route import Hop
 from provision.transport.session import Reply, Request
 from provision.transport.target import Become, Target
 
-_BESIDE = ("on_output", "blob")
+_NON_JSON_FIELDS = ("on_output", "blob")
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,13 +105,13 @@ class Update:
 
 
 class Envelope:
-    """Pickled messages. Dask logs the arguments of failed calls, which must not show secrets."""
+    """A wrapper that hides secrets in messages, because Dask logs the arguments of failed calls."""
 
     def __init__(self, content: Any) -> None:
         self.data = pickle.dumps(content)
 
     def open(self) -> Any:
-        return pickle.loads(self.data)  # nosec B301 # as Dask does with all that workers send
+        return pickle.loads(self.data)  # nosec B301 # Dask itself unpickles workers' data
 
     def __repr__(self) -> str:
         return f"Envelope({len(self.data)} bytes)"
@@ -121,7 +121,9 @@ def as_json(request: Request) -> str:
     """Encode a request without its blob. Raises TypeError for values that are not JSON."""
     named = {field.name: getattr(request, field.name) for field in fields(request)}
     named.update(args=dict(request.args), env=dict(request.env))
-    return json.dumps({name: value for name, value in named.items() if name not in _BESIDE})
+    return json.dumps(
+        {name: value for name, value in named.items() if name not in _NON_JSON_FIELDS}
+    )
 
 
 def from_json(text: str, blob: bytes, on_output: Callable[[str], None] | None) -> Request:

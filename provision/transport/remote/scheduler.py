@@ -167,7 +167,7 @@ def _require_same_version(client: Client) -> None:
 
 
 def own_identity() -> dict[str, str]:
-    """Return what ``identify`` returns on a worker."""
+    """Return the controller's versions, for comparison with those of the workers."""
     return worker.identify()
 
 

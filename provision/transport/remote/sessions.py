@@ -86,7 +86,7 @@ class RemoteSession:
         """Send a request to another worker. This is safe, because it was never sent."""
         try:
             outer.set_result(self._sessions.get(self._target, self.become).call(request))
-        except Exception as error:  # noqa: BLE001 - raised where the request is waited for
+        except Exception as error:  # noqa: BLE001 - raised in the thread that waits for the reply
             outer.set_exception(error)
 
     def _with_host(self, error: BaseException) -> BaseException:
@@ -106,7 +106,7 @@ class DaskSessions:
     def __init__(self, links: Sequence[WorkerLink], on_close: Any) -> None:
         self._links = list(links)
         self._on_close = on_close
-        self._local = SessionPool()  # other connections than SSH start at the controller
+        self._local = SessionPool()  # the controller opens non-SSH connections itself
         self._remote: Shelf[RemoteSession] = Shelf()
         self._workers: dict[str, WorkerLink] = {}
         self._lanes = itertools.count(1)

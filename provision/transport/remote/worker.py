@@ -1,6 +1,6 @@
 """The code that runs in a Dask worker, with the sessions of its hosts.
 
-Dask's ``Client.run`` calls the functions at the end. This file does not import Dask.
+Dask's ``Client.run`` calls the functions at the end of this file, which does not import Dask.
 """
 
 from __future__ import annotations
@@ -66,8 +66,8 @@ class Run:
                 threading.Thread(target=self._serve, args=(lane,), daemon=True).start()
             lane.put(order)
 
-    async def updates(self, after: int, patience: float) -> list[tuple[int, Update]]:
-        """Return the updates after a number. Wait up to ``patience`` seconds if there are none."""
+    async def updates(self, after: int, wait_seconds: float) -> list[tuple[int, Update]]:
+        """Return the updates newer than ``after``. Wait up to ``wait_seconds`` for the first."""
         event = asyncio.Event()
         with self._lock:
             self._last_contact = time.monotonic()
@@ -77,7 +77,7 @@ class Run:
                 return list(self._updates)
             self._waiting = (asyncio.get_running_loop(), event)
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(event.wait(), patience)
+            await asyncio.wait_for(event.wait(), wait_seconds)
         with self._lock:
             self._last_contact = time.monotonic()
             return list(self._updates)
@@ -170,17 +170,17 @@ def begin(number: str) -> None:
 
 
 async def take(number: str, orders: list[Envelope]) -> bool:
-    """Return False if this worker does not know the run."""
+    """Queue orders. Return False if this worker does not know the run."""
     run = _runs.get(number)
     if run is not None:
         run.take([order.open() for order in orders])
     return run is not None
 
 
-async def updates(number: str, after: int, patience: float) -> Envelope | None:
-    """Return None if this worker does not know the run."""
+async def updates(number: str, after: int, wait_seconds: float) -> Envelope | None:
+    """Return new updates, or None if this worker does not know the run."""
     run = _runs.get(number)
-    return Envelope(await run.updates(after, patience)) if run is not None else None
+    return Envelope(await run.updates(after, wait_seconds)) if run is not None else None
 
 
 def end(number: str) -> None:

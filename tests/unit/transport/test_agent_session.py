@@ -222,7 +222,7 @@ def test_a_node_that_ignores_a_timeout_does_not_block_the_run(
     monkeypatch: pytest.MonkeyPatch, message: dict[str, object] | None
 ) -> None:
     monkeypatch.setattr(agent_session, "TIMEOUT_GRACE", 0.2)
-    monkeypatch.setattr(agent_session, "SILENCE", 0.2)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.2)
     channel = FakeChannel(ends=False)
     hung_up = threading.Event()
     agent = session(channel, hung_up.set)
@@ -260,7 +260,7 @@ def test_a_timeout_starts_after_the_previous_reply(
 def test_a_node_that_accepts_no_data_does_not_block_the_session(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(agent_session, "SILENCE", 0.05)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.05)
     closed = threading.Event()
 
     class Full(FakeChannel):
@@ -288,7 +288,7 @@ def test_close_fails_requests_in_progress() -> None:
 def test_a_silent_node_is_pinged_before_the_session_ends(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(agent_session, "SILENCE", 0.05)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.05)
     channel = FakeChannel(ends=False)
     hung_up = threading.Event()
     future = session(channel, hung_up.set).submit(Request("x", {}))
@@ -299,7 +299,7 @@ def test_a_silent_node_is_pinged_before_the_session_ends(
 
 
 def test_a_node_that_answers_pings_keeps_its_session(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(agent_session, "SILENCE", 0.1)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.1)
     channel = FakeChannel(ends=False)
     future = session(channel).submit(Request("x", {}))
     stop = threading.Event()
@@ -319,7 +319,7 @@ def test_a_node_that_answers_pings_keeps_its_session(monkeypatch: pytest.MonkeyP
 def test_a_node_that_receives_content_slowly_keeps_its_session(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(agent_session, "SILENCE", 0.1)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.1)
     monkeypatch.setattr(agent_session, "CHUNK_SIZE", 1000)
 
     class Slow(FakeChannel):
@@ -336,7 +336,7 @@ def test_a_node_that_receives_content_slowly_keeps_its_session(
 
 
 def test_an_idle_session_is_not_pinged(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(agent_session, "SILENCE", 0.02)
+    monkeypatch.setattr(agent_session, "PING_AFTER_SECONDS", 0.02)
     channel = FakeChannel(ends=False)
     agent = session(channel)
     assert not threading.Event().wait(0.2)

@@ -74,7 +74,7 @@ def test_sending_the_agent_has_a_timeout(
         def close(self) -> None:
             self.closing.set()
 
-    monkeypatch.setattr(startup, "PATIENCE", 0.2)
+    monkeypatch.setattr(startup, "START_TIMEOUT", 0.2)
     assert "did not start within 0.2 s" in start(Full(line("need"), ends=False))
 
 
@@ -84,14 +84,14 @@ def test_output_of_login_scripts_is_skipped() -> None:
 
 
 def test_endless_output_of_login_scripts_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(startup, "NOISE_LIMIT", 1000)
+    monkeypatch.setattr(startup, "LOGIN_OUTPUT_LIMIT", 1000)
     text = start(FakeChannel(b"spam" * 1000))
     assert "prints endless output" in text
     assert ".bashrc" in text
 
 
 def test_a_silent_node_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(startup, "PATIENCE", 0.1)
+    monkeypatch.setattr(startup, "START_TIMEOUT", 0.1)
     assert "did not start within 0.1 s" in start(FakeChannel(ends=False))
 
 
