@@ -143,7 +143,7 @@ class _Reader:
 
 
 def parse_literal(text: str, at: Location | None) -> Any:
-    """Return the value of a Python literal, or the text if it is none.
+    """Return the value of a Python literal, or the text itself if it is not a literal.
 
     As in Ansible ``5`` is an int, ``[1, 2]`` a list, and ``True`` a bool, but ``true`` is text.
     """
@@ -157,7 +157,7 @@ def parse_literal(text: str, at: Location | None) -> Any:
 
 
 def _located(value: Any, at: Location | None) -> Any:
-    """Return the value of a literal as YAML could contain it, with locations."""
+    """Convert a literal's value to the types that YAML has, and add the location to its strings."""
     if isinstance(value, bytes):
         value = value.decode("utf-8", "surrogateescape")
     if isinstance(value, str):

@@ -16,7 +16,7 @@ from provision.inventory.variable_files import VariableFolder
 from provision.inventory.vault import Vault
 
 VarsPlugins = Callable[[Path, Host | Group], list[tuple[str, Mapping[str, Any]]]]
-"""Returns layers of variables for a host or group, and the folder of an inventory or playbook."""
+"""Takes an inventory or playbook folder and a host or group, and returns layers of variables."""
 
 
 class Inventory:
@@ -118,7 +118,7 @@ class Inventory:
         before = self._size()
         is_new = name not in self.hosts
         host = self._data.host(name)
-        if is_new:  # as in Ansible, it comes before the hosts of its groups in `all`
+        if is_new:  # as in Ansible, `all` lists it before the hosts of the child groups
             self.groups["all"].add_host(host)
         for group in groups:
             self._data.group(group).add_host(host)
@@ -173,7 +173,7 @@ class Inventory:
             add()
 
     def load_adjacent(self, directory: Path) -> None:
-        """Use group_vars and host_vars in a playbook's folder, which override those of sources."""
+        """Use the group_vars and host_vars next to a playbook. They override the inventory's."""
         folders = {folder.folder.absolute() for folder in self._playbook_folders}
         if directory.absolute() not in folders:
             self._playbook_folders.append(VariableFolder(directory, self.vault))
@@ -185,7 +185,7 @@ class Inventory:
         self._variables.clear()
 
     def use_plugins(self, plugins: VarsPlugins) -> None:
-        """Use the variables of vars plugins, which files in the same folder override."""
+        """Use the variables of vars plugins. Variable files in the same folder override them."""
         self._plugins = plugins
         self._variables.clear()
 

@@ -23,7 +23,7 @@ class Host:
         groups: the groups that contain the host directly.
         vars: the variables from inventory sources, without those from host_vars.
         source: the inventory source that named the host first.
-        implicit: whether this is ``localhost`` although no source names it. It is in no group.
+        implicit: whether this is the implicit ``localhost``, which is in no source or group.
     """
 
     name: str
@@ -207,9 +207,9 @@ class InventoryData:
             raise InventoryError(f"{PRIORITY} must be a number, not {value!r}", at=at) from None
 
     def combine(self, variables: dict[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:
-        """Return variables with others added, which have the higher precedence.
+        """Return ``variables`` updated with ``other``, which takes precedence.
 
-        The first mapping is changed unless dictionaries are merged.
+        ``variables`` is changed in place unless dictionaries are merged.
         """
         if self.merges:
             return merge_variables(variables, other)
@@ -234,7 +234,7 @@ class InventoryData:
 
 
 def merge_variables(variables: Mapping[str, Any], other: Mapping[str, Any]) -> dict[str, Any]:
-    """Return two mappings merged, including the mappings in them. ``other`` has precedence."""
+    """Merge two mappings recursively. ``other`` has precedence."""
     merged = dict(variables)
     for key, value in other.items():
         existing = merged.get(key)

@@ -52,7 +52,7 @@ def read_with_ansible(
     """Read all sources with ``ansible-inventory``, and add their hosts and groups.
 
     Parameters:
-        strict: reject sources that it cannot read, instead of a warning.
+        strict: treat an unreadable source as an error instead of a warning.
         at: the place that names an inventory plugin.
 
     Raises:

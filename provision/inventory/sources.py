@@ -41,9 +41,9 @@ def load_inventory(
         sources: files (YAML, INI, or executable scripts), folders of such files, or lists of hosts
             with at least one comma, such as ``web1,web2,``.
         vault: passwords for encrypted files.
-        strict: reject a source that does not exist, instead of a warning.
+        strict: treat a missing source as an error instead of a warning.
         merges: merge dictionaries that are set in several places, instead of replacing them.
-        group_names: what to do about characters in group names that variables cannot have:
+        group_names: how to treat characters in group names that are invalid in variable names:
             ``ignore`` them, ``never`` replace them but warn, replace them ``silently``, or
             ``always`` replace them and warn.
 

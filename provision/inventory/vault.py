@@ -33,8 +33,8 @@ class Vault:
     """The vault passwords of a run.
 
     Parameters:
-        passwords: the passwords by vault ID. If the ID of a text is missing or its password does
-            not work, all others are tried.
+        passwords: the passwords by vault ID. Decryption tries the password for the ID in the text's
+            header first, then all others.
     """
 
     def __init__(self, passwords: Mapping[str, str | bytes]) -> None:

@@ -50,8 +50,8 @@ def find_action(
 
     Parameters:
         collections: collections that are searched first for a short name.
-        module: the module that the template in ``action`` stands for. Without it, a Spec with the
-            template as its name is returned.
+        module: the rendered module name, if ``action`` is a template. Without it, the returned Spec
+            has the template as its name.
 
     Raises:
         PlaybookError: the task has no module, several modules, or an unknown module or keyword.
@@ -92,7 +92,8 @@ def find_action(
 def check_can_run(action: Action, settings: Settings) -> None:
     """Check that provision can run a module.
 
-    A task with a condition passes, because it may be for other systems. It fails if it runs.
+    A task with ``when`` passes this check, because it may be meant for other systems. It fails
+    later if a host runs it.
 
     Raises:
         PlaybookError: provision cannot run the module.

@@ -16,7 +16,7 @@ from provision.playbook.foreign import ForeignSpec
 from provision.playbook.values import located_copy
 
 RAW_PARAMS = "_raw_params"
-"""The key of text without a name if the module has no free form. The text is a template."""
+"""The key for text that is not ``key=value``, if the module has no free-form parameter."""
 ARGS_TEMPLATE = "_args_template"
 """The key of ``args: "{{ mapping }}"`` if the task also has other arguments."""
 
@@ -95,7 +95,7 @@ def _split_text(
 
 
 def is_whole_template(text: str) -> bool:
-    """Return whether a template can return a mapping, because no other text is around it."""
+    """Return whether a template has no text around its braces, so that it can return a mapping."""
     return is_template(text) and text.startswith("{{") and text.endswith("}}")
 
 
@@ -119,7 +119,7 @@ def merge_arguments(args: Any, keyword: Any, at: Location) -> Any:
 
 
 def refuse_internal_names(spec: Spec, args: Any, at: Location) -> None:
-    """Raise PlaybookError for an argument that would pass for a setting of the runner."""
+    """Raise PlaybookError for an argument whose name has the reserved prefix ``_ansible_``."""
     for name in args if isinstance(args, dict) else ():
         if isinstance(name, str) and name.startswith("_ansible_") and spec.name not in _COMMANDS:
             raise PlaybookError(
@@ -172,7 +172,7 @@ def validate_arguments(
 
 
 def _check_options(spec: Spec, args: dict[Any, Any], at: Location) -> None:
-    """Check what only imports and includes refuse. Raises PlaybookError."""
+    """Check the option names and types of an import or include. Raises PlaybookError."""
     known = {name for param in spec.params for name in (param.name, *param.aliases)}
     for key, value in args.items():
         place = _param_location(spec, args, key) or at

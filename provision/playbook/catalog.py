@@ -70,7 +70,7 @@ STATEMENTS: tuple[Spec, ...] = (
         free_form="file",
     ),
 )
-"""Imports and includes, which the loader reads although they are no modules."""
+"""The Specs of imports and includes. They are not modules, but are written like them."""
 
 _CONSUL = ("agent_check", "agent_service", "auth_method", "binding_rule", "policy", "role")
 _OWN_GROUPS: Mapping[str, tuple[str, ...]] = {

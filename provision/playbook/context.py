@@ -56,7 +56,7 @@ class LoadState:
     Parameters:
         base: the playbook's folder.
         import_role: the function ``roles.import_role``. Roles contain tasks, and tasks can import
-            roles, so the module for tasks gets it from here instead of importing it.
+            roles, so ``tasks.py`` gets it from here to avoid an import cycle.
         extra_vars: the variables of the command line.
         play_vars, vars_files: those of the play that is being read.
         handlers: the handlers of imported roles.

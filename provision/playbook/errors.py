@@ -41,7 +41,7 @@ class ErrorCollector:
         self._reported: set[tuple[str, str]] = set()
 
     def add(self, error: DataError) -> None:
-        """Add an error, unless the same one was added before, by another use of a role."""
+        """Add an error, unless it is a duplicate, for example from a role that is used twice."""
         if not self._is_new(error):
             return
         if isinstance(error, PlaybookErrors):
@@ -50,7 +50,7 @@ class ErrorCollector:
             self.errors.append(_as_single_error(error))
 
     def warn(self, *warnings: PlaybookError) -> None:
-        """Report mistakes that make no task fail, not even if errors are not deferred."""
+        """Add warnings to ``deferred``, or drop them if it is None. They never fail a task."""
         if self.deferred is not None:
             self.deferred += filter(self._is_new, warnings)
 

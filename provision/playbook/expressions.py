@@ -22,7 +22,7 @@ from provision.templating.plugins import how_to_get
 _LOOKUP_CALLS = ("lookup", "query", "q")
 
 _valid: set[str] = set()
-"""Templates without errors. A role's files are read again for each use of the role."""
+"""Templates that passed the check. They are cached because each use of a role rereads its files."""
 
 
 def is_template(value: Any) -> bool:

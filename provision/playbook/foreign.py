@@ -1,4 +1,4 @@
-"""Modules that are not part of provision, which it runs unchanged.
+"""Find foreign modules: modules that are not part of provision and that run unchanged.
 
 They are in the folder ``library`` of a playbook or role, in collections, and in the installed
 Ansible. The package ``runner.foreign`` runs them.
@@ -18,7 +18,7 @@ from provision.playbook.collections import BUILTIN, Collections, follow_redirect
 from provision.templating.plugins import PLUGINS
 
 LIBRARY = "ansible.legacy"
-"""The collection whose name stands for modules that belong to none."""
+"""The collection name that Ansible uses for modules outside of any collection."""
 _IGNORED_SUFFIXES = frozenset(
     {".bak", ".ini", ".md", ".orig", ".pyc", ".pyo", ".rst", ".swp", ".txt", ".yaml", ".yml"}
 )

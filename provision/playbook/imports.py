@@ -1,4 +1,4 @@
-"""Arguments of imports, which are needed before anything runs, and of includes."""
+"""Read the arguments of imports and includes. Imports are resolved before anything runs."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def _known_variables(context: TaskListContext, state: LoadState) -> list[Mapping
 
 
 def check_include_keywords(name: str, data: LocatedDict, at: Location) -> None:
-    """Check that an include has no keywords that would have no effect on it.
+    """Reject keywords that would have no effect on an include.
 
     Raises:
         PlaybookError: for the first such keyword.
@@ -124,7 +124,7 @@ def read_apply(
         outer: the settings around the include.
 
     Raises:
-        PlaybookError: ``apply`` is a template or contains something else than keywords of a block.
+        PlaybookError: ``apply`` is a template or contains anything other than block keywords.
     """
     inherited = merge_settings(outer, Settings(vars=own.vars))
     if not isinstance(args, LocatedDict) or "apply" not in args:

@@ -43,7 +43,7 @@ class Keyword(NamedTuple):
 
     @property
     def needs_value(self) -> bool:
-        """Return whether a missing value is an error. Other keywords are then ignored."""
+        """Return whether a missing value is an error. If not, an empty keyword is ignored."""
         return self.instead is not None or self.name in _NEVER_EMPTY
 
 

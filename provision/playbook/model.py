@@ -91,9 +91,9 @@ class Role:
         parents: the roles that depend on this one or include it, outermost first.
         includers: the parents that include or import this role.
         dependencies: all roles that this one depends on, in the order in which they run.
-        number: the same for equal uses of a role in a play, of which a host runs only one. None
-            if the role can run several times.
-        repeated: whether an equal use comes earlier in the play.
+        number: an ID shared by identical uses of a role in a play. A host runs only one of them.
+            None if the role can run several times.
+        repeated: whether an identical use comes earlier in the play.
         public: whether tasks outside of the role see its variables. None leaves it to the setting
             private_role_vars.
     """
@@ -129,7 +129,8 @@ class Task:
         apply: the settings that included tasks inherit: those around the include, its ``vars``,
             and its ``apply``. None if the task is not an include.
         own_vars: the task's own ``vars``, which ``settings`` also contain.
-        read_as: a function that reads the task again for a module, if ``action`` is a template.
+        read_as: if ``action`` is a template, a function that rereads the task with the rendered
+            module name.
         id: a number that is unique in this process.
     """
 

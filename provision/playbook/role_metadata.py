@@ -59,7 +59,7 @@ class RoleMetadata(NamedTuple):
 
     Parameters:
         collections: collections that are searched first for short names.
-        argument_specs: for each entry point its declaration, as written.
+        argument_specs: the declaration of each entry point, as written.
     """
 
     collections: tuple[str, ...] = ()

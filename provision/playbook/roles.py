@@ -112,11 +112,11 @@ def import_role(
 def add_to_play(loaded: LoadedRole, state: LoadState, *, repeat: bool | None = None) -> list[Node]:
     """Add a role to the play that is being read, and return its tasks, dependencies first.
 
-    If a play has several equal uses of a role, a host runs only the first one that is not skipped.
+    If a play has identical uses of a role, a host runs only the first one that is not skipped.
 
     Parameters:
         repeat: whether to run the role even if it already ran. None leaves it to the role's
-            metadata, which always decides about its dependencies.
+            metadata. Dependencies always follow their own metadata.
     """
     nodes: list[Node] = []
     for inner in loaded.in_order():

@@ -148,7 +148,7 @@ def find_vars_file(name: str, folder: Path) -> Path | None:
 
 
 def missing_vars_file(names: Sequence[str], folder: Path, at: Location) -> PlaybookError:
-    """Return the error for an entry of vars_files of which no file exists."""
+    """Return the error for a vars_files entry whose files are all missing."""
     similar = _similar_file(folder, names[-1])
     return PlaybookError(
         f"vars_files: there is no file {' or '.join(names)}",
@@ -160,7 +160,7 @@ def missing_vars_file(names: Sequence[str], folder: Path, at: Location) -> Playb
 
 
 def _similar_file(folder: Path, name: str) -> str | None:
-    """Return the name of a file next to a missing one that has a similar name, or None."""
+    """Return the most similar file name in the folder of a missing file, or None."""
     names = {
         entry.stem: entry.name
         for entry in _entries((folder / name).parent)

@@ -25,7 +25,7 @@ _FIELDS = tuple(field.name for field in fields(Settings))
 
 
 def merge_settings(outer: Settings, inner: Settings) -> Settings:
-    """Return the settings of something that has ``inner`` and is inside of ``outer``."""
+    """Merge a level's own settings (``inner``) with those that it inherits (``outer``)."""
     merged: dict[str, Any] = {}
     for name in _FIELDS:
         inherited, own = getattr(outer, name), getattr(inner, name)
@@ -142,7 +142,7 @@ def read_settings(data: LocatedDict, level: Level, state: LoadState, at: Locatio
 
 
 def reserved_names(variables: LocatedDict, at: Location) -> list[PlaybookError]:
-    """Return a warning for each variable that hides a function of templates, such as lookup."""
+    """Return a warning for each variable that hides a template function, such as lookup."""
     return [
         IgnoredKeyword(
             f"Found variable using reserved name '{name}'.", at=key_location(variables, name, at)

@@ -154,7 +154,7 @@ def _read_task(
     """Return a task, or the tasks that an import inserts.
 
     Parameters:
-        module: the module that the template in ``action`` stands for.
+        module: the rendered module name, if ``action`` is a template.
     """
     collections = context.settings.collections or ()
     if "collections" in data:

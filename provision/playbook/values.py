@@ -254,7 +254,7 @@ def choice(name: str, value: str, at: Location, choices: tuple[str, ...]) -> str
 
 
 def file_choices(name: str, value: Any, at: Location) -> Any:
-    """Read vars_files: each entry is a file, or a list of files of which the first is used."""
+    """Read vars_files: each entry is a file, or a list of files to try in order."""
 
     def choices(name: str, value: Any, at: Location) -> Any:
         return list(texts(name, value, at)) if isinstance(value, list) else text(name, value, at)

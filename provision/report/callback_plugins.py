@@ -52,7 +52,7 @@ def find_callbacks(
 
     Parameters:
         console: Shows the run and the output of the plugins.
-        enabled: The plugins that are used only if the user asks for them.
+        enabled: The names of the plugins that the user has enabled.
         stdout: A plugin that replaces the console, or "".
         arguments: The command line as plugins see it, with Ansible's names.
     """
@@ -104,7 +104,7 @@ def _load(plugin: Any, name: str, console: Subscriber) -> Any:
 
 
 def _printer(console: Subscriber) -> Any:
-    """Return a function in place of ``Display.display``, through which all plugins print."""
+    """Return a replacement for ``Display.display``, through which all plugins print."""
 
     def display(
         msg: str,
@@ -114,7 +114,7 @@ def _printer(console: Subscriber) -> Any:
         log_only: bool = False,
         **_: Any,
     ) -> None:
-        # Text for the log only repeats text for the screen.
+        # Skip log-only text, because it repeats text that is already on the screen.
         if screen_only or not log_only:
             text = str(msg).replace("\r", "").removesuffix("\n")
             console(PluginOutput(text=text, style=_STYLES.get(color or "", ""), error=stderr))
@@ -286,7 +286,7 @@ def _start(task: Any, handler: bool) -> tuple[Any, ...]:
 
 
 def _playbook_object(kind: str, name: str, at: Location | None) -> Any:
-    """Return an object of a playbook with this name and place."""
+    """Return an ansible-core play, task or handler with this name and location."""
     module, _, class_name = kind.partition(".")
     base = getattr(import_module(f"ansible.playbook.{module}"), class_name)
     path = f"{Path(at.file).absolute()}:{at.line}" if at else ""

@@ -123,7 +123,7 @@ class CommandOutput:
         return [UnderWay(phase.title, 0, phase.waiting_for(), phase.began) for phase in phases]
 
     def rows(self) -> list[PhaseRow]:
-        """Return the phases that are not written completely."""
+        """Return the phases whose output is not complete yet."""
         return [phase.row() for phase in list(self._phases)]
 
     def _end_play(self, *, failed: bool = False) -> None:

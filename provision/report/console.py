@@ -192,7 +192,7 @@ class PlainScreen:
                 if now - reminded[entry.host, entry.task_id] >= self._next_reminders
             ]
             if due:
-                # Remind of all hosts at once: those that began apart would fill the log.
+                # Reset all timers together, so that a reminder per host does not fill the log.
                 reminded.update(dict.fromkeys(reminded, now))
                 self.write([Line(text) for text in still_running(due, now)])
 

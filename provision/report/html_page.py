@@ -33,7 +33,7 @@ from provision.terminal import clean, quantity
 
 _FOLDER = Path(__file__).with_name("page")
 _MAX_DIFF_LINES = 2000
-"""The length of a diff on the page. The page shows how many lines are omitted."""
+"""The maximum length of a diff on the page. The page shows how many lines are omitted."""
 _TOLERANCE = 0.01
 """The seconds that two bars may overlap in the same row of the timeline."""
 
@@ -297,7 +297,7 @@ def _hosts(record: CommandRecord, tasks: Sequence[Task]) -> list[Host]:
 
 
 def _lanes(record: CommandRecord, tasks: Sequence[Task], hosts: Sequence[str]) -> list[Lane]:
-    """Return the phases, the drills, and the hosts."""
+    """Return the timeline's lanes for the phases, the drills, and the hosts."""
     phases = Lane("Phases")
     for phase in record.phases:
         if phase.ended and phase.result:

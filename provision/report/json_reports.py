@@ -41,7 +41,7 @@ from provision.terminal import clean
 
 
 class EventLog:
-    """Writes each event to a file at once. Raises ProvisionError if the file cannot be opened."""
+    """Writes each event to a file immediately. Raises ProvisionError if it cannot be opened."""
 
     def __init__(self, path: Path) -> None:
         prepare(path)

@@ -78,7 +78,7 @@ class LiveScreen:
             self._live.stop()
 
     def _watch(self) -> None:
-        """Redraw the table. It appears only once a task takes long."""
+        """Redraw the table. It appears only after a task has run for a while."""
         while not self._closed.wait(_REFRESH_INTERVAL):
             with self._lock:
                 if not self._live.is_started and self._slow_tasks(time.time()):

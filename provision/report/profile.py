@@ -1,7 +1,7 @@
 """Measure how long tasks, hosts and plays took. Show it as a table, a timeline or a trace.
 
 The time of a task on a host ends when the runner has handled the result. The runner sends several
-tasks ahead without waiting. The first of them then contains the round trip, and the others take
+tasks ahead without waiting. The first of them then includes the round trip, and the others take
 almost no time. The time that the node itself needed is therefore shown as well.
 """
 

@@ -170,7 +170,7 @@ class CheckRecord:
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """A duration that a drill measured, and the minimum that follows from timeouts."""
+    """A duration that a drill measured, and the minimum that the timeouts allow."""
 
     name: str
     seconds: float

@@ -34,7 +34,7 @@ _HIDDEN_DETAILS = frozenset(
 _FIRST_DETAILS = ("hint", "location", "cmd", "rc", "stdout", "stderr", "exception")
 _MAX_LINES = 60
 _TRACEBACKS = _EVERYTHING = 3
-"""The verbosity from which tracebacks and all fields are shown."""
+"""The minimum verbosity at which tracebacks and all fields are shown."""
 # Fields that are shown in other lines of a task's output
 _SHOWN_ELSEWHERE = frozenset(
     {
@@ -99,7 +99,7 @@ def details(result: Mapping[str, Any], verbosity: int = 0) -> list[str]:
 
 
 def long_output(result: Mapping[str, Any], verbosity: int) -> list[str]:
-    """Return output of several lines, which is hard to read inside JSON."""
+    """Return multi-line output as separate lines, because it is hard to read inside JSON."""
     lines: list[str] = []
     for key in ("stdout", "stderr", "exception"):
         value = result.get(key)

@@ -41,7 +41,7 @@ _Dumper.add_representer(str, _string)
 
 
 def as_yaml(value: Any) -> str:
-    """Return a value as YAML that a person reads: long texts are blocks, keys are sorted."""
+    """Return a value as readable YAML, with sorted keys and multi-line strings as blocks."""
     dumped = yaml.dump(
         _cleaned(plain_value(value)),
         Dumper=_Dumper,

@@ -1,7 +1,8 @@
 """Run playbooks on the hosts of an inventory. ``run.run`` is the entry point.
 
-A play (``play``) is run by a strategy (``strategies``), which runs one task on one host at a time
-(``task``) with the help of ``actions`` and of modules that are not provision's own (``foreign``).
+``play`` holds the state of a play, and ``strategies`` decides which host runs which task next.
+``task`` runs one task on one host, using ``actions`` for work on the controller and ``foreign`` for
+modules that are not part of provision.
 
 This file imports nothing, so that ``connections.preconnect`` can run before the other modules are
 imported.

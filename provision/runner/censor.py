@@ -20,7 +20,7 @@ class Censor:
         no_log: Hide everything but how the task ended.
         secrets: Texts to hide wherever they occur.
         arguments: The arguments of the last module call, shown with ``-vvv``.
-        always_shown: The console shows the results without ``-v`` too.
+        always_shown: The console shows the results even without ``-v``.
     """
 
     __slots__ = ("_verbosity", "always_shown", "arguments", "no_log", "secrets")

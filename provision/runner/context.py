@@ -31,7 +31,7 @@ class TaskContext:
         host: The inventory's name of the host that the task is for.
         scope: The variables, including the loop's item.
         args: The arguments, rendered and validated.
-        outcome: What the action adds to the task's outcome beside its result.
+        outcome: The task's outcome, where the action records effects other than its result.
         censor: Decides what events show of the result.
         connect: Returns the connection of the task.
         open_files_limit: Renders the limit of open files, which only calls of modules need.

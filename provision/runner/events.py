@@ -2,8 +2,8 @@
 
 Events contain no secrets: ``Censor`` removes them.
 
-The classes have ``eq=False`` and a docstring because dataclasses would otherwise generate both at
-every start, which takes 4 ms.
+The classes have ``eq=False`` and a docstring. Otherwise ``dataclass`` would generate ``__eq__`` and
+a docstring at every start, which takes 4 ms.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from provision.playbook.model import Task
 
 ALWAYS_SHOWN = "_ansible_verbose_always"
-"""A key in results that the console shows without ``-v`` too. Registered results do not have it."""
+"""The key that makes the console show a result even without ``-v``. Registered results omit it."""
 
 
 class Status(enum.StrEnum):

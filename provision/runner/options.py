@@ -26,8 +26,7 @@ class RunOptions:
         step: Called with the title of each task. Returns "y" to run it, "n" to skip it, or "c" to
             run it and all that follow.
         force_handlers: Run notified handlers on hosts that failed.
-        error_on_missing_handler: Make a task fail that notifies an unknown handler, instead of a
-            warning.
+        error_on_missing_handler: Fail a task that notifies an unknown handler. False only warns.
         exit_on_change: Exit with 3 if anything changed, for example to detect drift in CI.
         vault: Decrypts vault values and files, if there is a password.
         remote_user, private_key, connection, become, become_user, become_method: Defaults that
@@ -37,7 +36,7 @@ class RunOptions:
         timeout: How long a connection may take, in seconds.
         task_timeout: How long a task without ``timeout`` may take on a host, in seconds.
         open_files_limit: The soft limit of open files for modules. 0 keeps that of the node.
-        no_log: Hide the results of tasks without ``no_log``.
+        no_log: The default for tasks that do not set ``no_log``.
         verbosity: The number of ``-v`` options.
         trace: Publish each call of a module, and the start of handlers at the end of a section.
         pending_handlers: The file with notified handlers that have not run, for the next run. None
@@ -45,7 +44,8 @@ class RunOptions:
         resume_handlers: Run the handlers in that file. False discards them.
         roles_path: Folders with roles, after the playbook's own.
         host_key_checking: Whether to check host keys, unless a variable says otherwise.
-        connection_variables: Variables about connections that rank below variables and keywords.
+        connection_variables: Defaults for connection variables. Variables and keywords override
+            them.
         gather_facts: Whether plays without ``gather_facts`` gather facts.
         smart_gathering: Skip hosts whose facts have been gathered before.
         facts_modules: The modules that gather facts, unless a variable names them.
@@ -53,7 +53,7 @@ class RunOptions:
         unknown_names: What happens if a pattern names an unknown host: "warning", "error" or
             "ignore".
         private_role_vars: Hide the variables of roles from tasks outside of them. By default only
-            those of ``include_role`` are hidden, with False none.
+            those of ``include_role`` are hidden. False hides none.
         any_errors_fatal, strategy: Defaults for plays and tasks.
         allow_broken_conditionals: Accept conditions whose value is not a boolean.
         ansible_managed: The text of ``ansible_managed`` in templates. It can contain ``{file}``,

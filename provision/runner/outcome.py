@@ -55,12 +55,12 @@ class Outcome:
 
     @property
     def failed(self) -> bool:
-        """Whether the task failed and the failure counts."""
+        """Whether the task failed and the failure is not ignored."""
         return self.status is Status.FAILED and not self.ignored
 
     @property
     def unreachable(self) -> bool:
-        """Whether the host was unreachable and that counts."""
+        """Whether the host was unreachable and ``ignore_unreachable`` does not apply."""
         return self.status is Status.UNREACHABLE and not self.ignored
 
 
@@ -123,11 +123,11 @@ def failure(error: BaseException) -> Result:
 
 
 def with_exception(result: Result) -> Result:
-    """Return a result with the ``exception`` that playbooks find in all failures under Ansible."""
+    """Return a result with the ``exception`` key that Ansible adds to every failure."""
     if not result.get("failed"):
         return result
     items = result.get("results")
-    if isinstance(items, list):  # of a loop, only the items have it
+    if isinstance(items, list):  # in a loop, only the items have it
         return {
             **result,
             "results": [with_exception(item) if isinstance(item, dict) else item for item in items],

@@ -154,7 +154,7 @@ def _run_play(run: RunState, play: Play) -> bool:
 
 
 def _report_pending_handlers(run: RunState, playbooks: Sequence[Playbook]) -> None:
-    """Save notified handlers that have not run for the next run, and warn of them."""
+    """Save the pending handlers for the next run, and warn about them."""
     pending = run.pending_handlers
     pending.close()
     if run.options.pending_handlers is None or run.options.check:

@@ -1,4 +1,4 @@
-"""Compile templates and expressions. No other module does.
+"""Compile templates and expressions. This is the only module that compiles them.
 
 Only trusted text (``provision.located``) is compiled. Text from a node, and text that a template
 or Python computed, is refused here for every action and keyword.
@@ -50,7 +50,7 @@ def compile_value(text: str, at: Location | None = None) -> Evaluate:
 def compile_condition(text: str, at: Location | None = None) -> Evaluate:
     """Compile an expression without braces. Raises the same errors as ``compile_value``.
 
-    As in Ansible, Jinja interprets backslashes in its strings, unlike in those of a value.
+    As in Ansible, backslashes in string literals are escapes here, but not in ``compile_value``.
     """
     _refuse_untrusted(text, at)
     return _compile_expression(str(text)).evaluate
@@ -110,7 +110,7 @@ def _follow(path: Sequence[str], scope: Scope) -> Any:
     return value
 
 
-# These functions cache by text, whatever its trust. Only the functions above, which check the
+# These functions cache by text, trusted or not. Only the functions above, which check the
 # trust, may call them.
 
 

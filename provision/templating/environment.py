@@ -221,7 +221,7 @@ def _native_concat(parts: Iterable[Any]) -> Any:
 
 
 def _independent_value(value: Any) -> Any:
-    """Return a list for a view of a mapping, which would change with it, and an import's text."""
+    """Copy a live dictionary view to a list, and convert an imported template to its text."""
     if isinstance(value, TemplateModule):
         return str(value)
     if isinstance(value, ItemsView):
@@ -238,7 +238,7 @@ class NativeEnvironment(_ScopeEnvironment):
     def verbatim(self, source: str) -> str:
         """Escape the backslashes in a template's string literals.
 
-        In values ``\\1`` is a backslash and a one, as in YAML. Only files have escape sequences.
+        In values ``\\1`` is a backslash and a one, as in YAML. Files do have escape sequences.
         """
         if "\\" not in source:
             return source
@@ -264,7 +264,7 @@ def _blank_if_unset(value: Any) -> Any:
 
 
 def _in_text(value: Any) -> Any:
-    """Return what represents a value within text: lists for tuples, decoded text for bytes."""
+    """Prepare a value for use in text: convert tuples to lists, and decode bytes."""
     if isinstance(value, bytes):
         return value.decode("utf-8", "surrogateescape")
     if isinstance(value, dict | list | tuple | ItemsView | KeysView | ValuesView):

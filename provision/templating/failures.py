@@ -104,7 +104,7 @@ def _undefined(
 
 
 def type_name(value: Any) -> str:
-    """Return the name of a value's type, without our subclasses that know their location."""
+    """Return the name of a value's type, using the base type for str, dict and list subclasses."""
     types: tuple[type, ...] = (str, dict, list)
     return next((kind.__name__ for kind in types if isinstance(value, kind)), type(value).__name__)
 

@@ -30,8 +30,8 @@ _UNPREDICTABLE_FILTERS = frozenset({"random", "shuffle", "password_hash", "fileg
 def plain_parts(template: str) -> tuple[Part, ...] | None:
     """Split a template that only inserts variables into text (``{{ root }}/etc``).
 
-    Most templates in playbooks are of this kind. Without Jinja, which needs 1.5 ms to check and
-    compile each, the 52 tasks of ``benchmarks/converged.py`` save 50 ms of CPU time.
+    Most templates in playbooks are of this kind. Jinja needs 1.5 ms to check and compile each, so
+    bypassing it saves 50 ms of CPU time on the 52 tasks of ``benchmarks/converged.py``.
 
     Returns:
         None for any other template.

@@ -297,7 +297,7 @@ def option_from_facts(names: Iterable[str], variables: Mapping[str, Any]) -> str
     """Return the first option of a plugin that facts would set, or None.
 
     Plugins run on the controller and send passwords, for example to a secret store. A host must not
-    choose where.
+    choose where they are sent.
 
     Parameters:
         names: The variables that the plugin reads as options.

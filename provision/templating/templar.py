@@ -179,8 +179,8 @@ class Templar:
             expression: a boolean, an expression without braces, or a list of these that must all be
                 true. None and [] are true. An expression must give a boolean: like ansible-core
                 2.19, refuse strings, numbers, lists and empty text. Render an expression in braces
-                first. If the result is text that a variable of the playbook or inventory contains
-                unchanged, use it as the expression.
+                first. If the result is the unchanged text of a playbook or inventory variable,
+                evaluate that text as the expression.
             deprecations: also receives the deprecation warnings.
 
         Raises:

@@ -120,7 +120,7 @@ def with_file_variables(scope: Scope, path: Path, name: str, dest: object = None
     if "ansible_managed" not in scope:
         setting = scope.templar.settings.get("DEFAULT_MANAGED_STR", "")
         try:
-            # Names of files and users are not part of the template, so that they are not evaluated.
+            # Insert file and user names through variables, so that they are never evaluated.
             managed = setting.format(
                 file="{{ template_path }}", host="{{ template_host }}", uid="{{ template_uid }}"
             )

@@ -1,4 +1,4 @@
-"""Run the action plugin of a foreign module, which is its part on the controller.
+"""Run a foreign module's action plugin: the part of the module that runs on the controller.
 
 Action plugins are written for ansible-core's classes, so they need an installed ansible-core. Their
 commands and files go through provision's own session with the node.
@@ -195,7 +195,7 @@ def _result_of_error(error: Exception) -> Result:
 
 
 def _plain_result(raw: Any) -> Result:
-    """Return a plugin's result as data of built-in types, without what is meant for Ansible."""
+    """Return a plugin's result as data of built-in types, without Ansible's internal keys."""
     result: Result = {
         key: value
         for key, value in without_marks(dict(raw)).items()

@@ -1,4 +1,4 @@
-"""async_status: return the status of a background task, whose file a variable locates."""
+"""async_status: return the status of a background task from its file in ``ansible_async_dir``."""
 
 from __future__ import annotations
 

@@ -20,12 +20,12 @@ from provision.runner.outcome import Result, add_lines
 DEFAULT_POLL = 15.0
 """Seconds between the lines that say that a job is still running."""
 FIRST_PAUSE, LAST_PAUSE = 0.02, 1.0
-"""Seconds between questions whether a job has ended."""
+"""Seconds between status checks of a job. The pause doubles from the first value to the last."""
 _OUTPUT = ("rc", "module_stdout", "module_stderr", "stdout_lines", "stderr_lines")
 
 _HINT = "remove async and poll, or use command or shell"
 _IN_BACKGROUND = frozenset({"package", "uri"})
-"""The actions that only prepare the call of a module, which can then run without them."""
+"""The actions that support ``async``, because they only prepare a single module call."""
 
 
 def job_directory(variables: Mapping[str, Any]) -> str:
@@ -56,7 +56,7 @@ def run_in_background(context: TaskContext) -> None:
     context.poll = DEFAULT_POLL if poll is None else poll
     has_plugin = isinstance(context.spec, ForeignSpec) and context.spec.action
     if context.poll and (context.check or has_plugin):
-        context.poll = 0.0  # it runs at once
+        context.poll = 0.0  # run it in the foreground
     else:
         context.job_directory = job_directory(context.scope)
 
@@ -80,7 +80,7 @@ def wait_for_job(context: TaskContext, started: Result) -> Result:
     The job goes on if the connection breaks, for example because it restarts the network.
 
     Raises:
-        Unreachable: The host cannot be reached when the time is over.
+        Unreachable: The host is still unreachable after the timeout.
     """
     job = started.get("ansible_job_id")
     if job is None:

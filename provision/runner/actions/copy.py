@@ -23,7 +23,7 @@ from provision.runner.outcome import Result
 from provision.transport.session import Reply, chains
 
 MAX_PENDING_CALLS = 8
-"""Calls for a folder that are in progress at the same time."""
+"""The maximum number of calls in flight while a folder is copied."""
 _PARAMETERS = frozenset(param.name for param in SPEC.params)
 
 

@@ -82,7 +82,7 @@ def _path_in(folder: Path, name: str, context: TaskContext) -> Path:
 
 
 def _write(dest: Path, content: bytes) -> None:
-    """Replace a file in one step, so that other programs never read a part of it."""
+    """Replace a file atomically, so that other programs never read a partial file."""
     try:
         dest.parent.mkdir(parents=True, exist_ok=True)
         handle, name = tempfile.mkstemp(dir=dest.parent, prefix="." + dest.name)

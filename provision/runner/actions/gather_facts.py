@@ -67,7 +67,7 @@ def _gather(context: TaskContext) -> Result:
     args.update({name: context.args[name] for name in names if context.args[name]})
     session = context.session
     is_new = context.run.first_use(session)
-    # Without "local", the node has custom facts, which are only collected on request.
+    # "local" is missing if the node has executable custom facts, which only run on request.
     if is_new and not args and not context.env and "local" in session.facts:
         facts = {"ansible_" + name: value for name, value in session.facts.items()}
         facts.update(gather_subset=["all"], module_setup=True)

@@ -15,7 +15,7 @@ from provision.runner.outcome import Result
 from provision.runner.play.cursor import Include, IncludedTasks
 
 MAX_DEPTH = 500
-"""How deep includes can be nested. Playbooks that include themselves to retry need less."""
+"""The maximum nesting depth of includes. It leaves room for retries by recursive includes."""
 
 
 def run(context: TaskContext) -> Result:
@@ -64,7 +64,7 @@ def refuse_endless_include(context: TaskContext) -> None:
 
 
 def _cycle(include: Include | None, task: Task) -> str:
-    """Return the places from an include back to itself."""
+    """Return the locations of the includes that form the cycle."""
     places = [str(task.at)]
     while include is not None and (len(places) < 2 or places[0] != places[-1]):
         places.insert(0, str(include.task.at))

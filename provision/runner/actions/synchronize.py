@@ -36,7 +36,7 @@ def run(context: TaskContext) -> Result:
     pushes = args["mode"] == "push"
     delegated = bool(context.task.settings.delegate_to)
     on_node = delegated and context.connection.target.connection != "local"
-    # rsync runs next to `local`, and connects to the host with `remote`.
+    # `local` is the path on the machine that runs rsync, and `remote` is the path on the host.
     local, remote = (args["src"], args["dest"]) if pushes else (args["dest"], args["src"])
     if not on_node:
         local = _local(context, local, must_exist=pushes)

@@ -1,4 +1,4 @@
-"""template: create a file on the node from a Jinja2 template of the controller."""
+"""template: create a file on the node from a Jinja2 template on the controller."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""uri: send an HTTP request from the node, whose body can contain files of the controller."""
+"""uri: send an HTTP request from the node. The body can contain files from the controller."""
 
 from __future__ import annotations
 

@@ -46,7 +46,7 @@ def run(context: TaskContext) -> Result:
 
 
 def find_errors(options: Options, values: Mapping[str, Any]) -> list[str]:
-    """Return a sentence for each error. Values without an option come last."""
+    """Return a sentence for each error. Errors about undeclared values come last."""
     undeclared: list[str] = []
     return [*_check(options, dict(values), (), {}, undeclared), *undeclared]
 
@@ -92,7 +92,7 @@ def _check(
 def _remove_undeclared(
     options: Options, values: dict[str, Any], path: tuple[str, ...]
 ) -> Iterator[str]:
-    """Remove values without an option, and give those of aliases the option's name."""
+    """Resolve aliases, then remove undeclared values and yield an error for them."""
     for name, option in options.items():
         for alias in option.get("aliases") or ():
             if alias in values:
@@ -152,7 +152,7 @@ def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) ->
 
 
 def _type_error(name: str, value: Any, kind: str) -> str:
-    """Return Ansible's sentence about a wrong type, which tests of roles compare."""
+    """Return Ansible's exact message for a wrong type, because role tests check for it."""
     actual = next((base for base in (str, dict, list) if isinstance(value, base)), type(value))
     return f"argument '{name}' is of type {actual.__name__} and we were unable to convert to {kind}"
 

@@ -1,4 +1,4 @@
-"""Connection plugins, which reach hosts in other ways than SSH, for example with `docker exec`.
+"""Connection plugins, which reach hosts without SSH, for example with `docker exec`.
 
 They are written for ansible-core's classes, so they need an installed ansible-core.
 
@@ -72,7 +72,8 @@ def find_plugin(
 
     Parameters:
         variables: The host's variables, rendered on use.
-        settings: Keywords and options that plugins read beside variables, such as remote_user.
+        settings: Keywords and options that plugins read in addition to variables, such as
+            remote_user.
 
     Raises:
         Unreachable, TaskFailed: The plugin refuses its options.

@@ -25,7 +25,7 @@ from provision.located import VaultText
 from provision.runner.connections import resolver
 from provision.runner.options import RunOptions
 
-if TYPE_CHECKING:  # takes long to import
+if TYPE_CHECKING:  # slow to import
     from provision.transport.pool import SessionPool
 
 SWITCH_INTERVAL = 0.0005

@@ -1,4 +1,4 @@
-"""Divide folders that are sent to hosts into parts, with small files combined."""
+"""Split a folder into parts to send to hosts, and batch its small files."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import NamedTuple
 from provision.runner.files.contents import MAX_INLINE_SIZE, Content
 
 BATCH_SIZE = 1024 * 1024
-"""Bytes of small files that are sent together."""
+"""The maximum size of a batch of small files, in bytes."""
 MAX_BATCHES = 16
 """How many batches stay in memory for hosts that need them later."""
 
@@ -66,7 +66,7 @@ class Tree:
     """A folder that is sent to a host.
 
     Attributes:
-        has_one_file: The result of its only file is the task's.
+        has_one_file: The folder has exactly one file, whose result becomes the task's result.
         steps: Its parts in order, with small files combined.
 
     Raises:
@@ -80,7 +80,7 @@ class Tree:
 
 
 def _steps(parts: Sequence[Part]) -> Iterator[Step]:
-    """Combine small files between other parts."""
+    """Group consecutive small files into batches."""
     small: list[Part] = []
     size = 0
     for part in parts:
@@ -101,7 +101,7 @@ class Batches:
     """Small files that are sent together, read and hashed once for all hosts.
 
     With 2,000 files this halves the controller's work for all hosts but the first. A file that has
-    changed has another stamp, so it is read again.
+    changed has a different stamp, so it is read again.
     """
 
     def __init__(self) -> None:

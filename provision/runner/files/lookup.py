@@ -56,7 +56,7 @@ def read(path: Path | str, vault: Any, decrypt: bool, at: Location | None) -> by
 
     Raises:
         TaskFailed: The file cannot be read.
-        DataError: The file is encrypted, and no password fits.
+        DataError: The file is encrypted, and no password decrypts it.
     """
     try:
         content = _read(path)

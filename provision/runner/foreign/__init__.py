@@ -1,1 +1,1 @@
-"""Run modules of Ansible and of playbooks, which are not part of provision, on nodes."""
+"""Run foreign modules on nodes: those from Ansible, collections and ``library`` folders."""

@@ -73,7 +73,7 @@ def _internal_params(context: TaskContext) -> dict[str, Any]:
 
 
 def _interpreter(program: Executable, context: TaskContext) -> list[str]:
-    """Return the words before a script's name. "" as the first stands for the agent's Python."""
+    """Return a script's interpreter command. An empty first word means the agent's Python."""
     if not program.interpreter:
         return []
     words = list(program.interpreter)
@@ -111,9 +111,9 @@ def result_of(name: str, report: Mapping[str, Any]) -> Result:
 
 
 def _find_json(text: str) -> tuple[dict[str, Any] | None, str]:
-    """Return the first JSON object that has its lines to itself, and the text after it.
+    """Return the first JSON object that is on lines of its own, and the text after it.
 
-    Binary output often has ``{}`` somewhere, which must not pass for a module's success.
+    Binary output often has ``{}`` somewhere, which must not be mistaken for a successful result.
     """
     decoder = json.JSONDecoder()
     for line in re.finditer(r"^[ \t]*(?=\{)", text, re.MULTILINE):

@@ -117,7 +117,7 @@ class Closure:
         self._add_moved(name)
 
     def _candidates(self, name: str) -> Iterator[Path]:
-        """Yield the paths where a module may be, without an ending."""
+        """Yield the paths where a module may be, without a file extension."""
         words = name.split(".")
         if words[0] == "ansible":
             if words[1] == "module_utils" and len(words) > 2:

@@ -1,1 +1,1 @@
-"""Handlers: those that a notification runs, and those that have not run yet."""
+"""Find the handlers for a notification, and keep track of those that have not run yet."""

@@ -67,16 +67,16 @@ class Handlers:
         return handlers
 
     def _by_priority(self) -> list[Task]:
-        """Return the handlers so that the first one of a name wins.
+        """Return the handlers, highest priority first.
 
-        That is the one of the last role or play, and within it the first.
+        If names collide, the last role or play wins, and within it the first handler.
         """
         groups = [list(group) for _, group in itertools.groupby(self.tasks, lambda t: id(t.role))]
         return [task for group in reversed(groups) for task in group]
 
 
 def _qualified(handler: Task, names: Iterable[str]) -> list[str]:
-    """Return names with the handler's role before them. A collection can be left out of it."""
+    """Return the names as ``role : name``, with and without the role's collection."""
     if handler.role is None:
         return []
     full = handler.role.name

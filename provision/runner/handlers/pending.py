@@ -1,7 +1,7 @@
 """Notified handlers that have not run yet, kept in a file from one run to the next.
 
 A task that has changed something does not change it again in the next run, so it would not notify
-its handler again. If a run fails or is killed before the handler runs, the next run must do so.
+its handler again. If a run fails or is killed before the handler runs, the next run must run it.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ class PendingHandlers:
     """The notified handlers that hosts have not run, by play.
 
     Every change is appended to the file at once, so that a killed process loses nothing. ``close``
-    leaves only what is still pending, or no file.
+    keeps only the entries that are still pending, and removes the file if there are none.
 
     Parameters:
-        file: None saves nothing.
+        file: The file to keep them in, or None to save nothing.
         forget: Ignore the handlers of earlier runs.
         read_only: Do not write to the file (check mode).
 
     Attributes:
-        write_error: Why the file cannot be written, if so.
+        write_error: Why the file cannot be written, or None.
     """
 
     def __init__(self, file: Path | None, *, forget: bool = False, read_only: bool = False) -> None:

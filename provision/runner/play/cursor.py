@@ -1,7 +1,7 @@
 """The position of one host in a play: the blocks around it, and its next task.
 
 Each host has its own cursor. The effect of a failure depends only on the blocks around the host.
-Positions are paths that can be compared, so a strategy keeps hosts in step by running the lowest.
+Positions are sortable paths, so a strategy keeps hosts in step by running the earliest task first.
 """
 
 from __future__ import annotations
@@ -90,13 +90,13 @@ class _Frame:
 
 @dataclass(slots=True)
 class Cursor:
-    """One host's way through a play.
+    """One host's progress through a play.
 
     Parameters:
         sections: The play's sections. Handlers run after each.
         handlers: The play's handlers.
         runs: Tells whether the host runs a task at all (tags, ``--start-at-task``).
-        force_handlers: Run handlers also after a failure.
+        force_handlers: Run handlers even after a failure.
         on_flush: Called when notified handlers begin at the end of a section.
 
     Attributes:
@@ -126,7 +126,7 @@ class Cursor:
         return self._step
 
     def following(self) -> Iterator[Step]:
-        """Yield the steps after the next one that follow whatever its result is.
+        """Look ahead, and yield the steps after the next task as far as they are predictable.
 
         They end where handlers may run, where a role is repeated, and where a block with a rescue
         or an always ends. The caller must stop at a step that fails or includes tasks.

@@ -48,7 +48,7 @@ def render_keywords(
         if name == "name" and not isinstance(value, str):  # the hosts of a play without a name
             value = str(value)
         if name == "hosts" and (value is None or value is OMIT or value == []):
-            keywords[name] = []  # an error in the playbook, but a group may be empty
+            keywords[name] = []  # unlike a literal, a template may be empty, as a group can be
             continue
         keywords[name] = readers[name].read(name, value, at)
     return replace(play, **keywords)

@@ -30,7 +30,7 @@ class PlayState:
     Attributes:
         hosts: All hosts of the play.
         batch: The hosts of the current batch, including those that failed.
-        batch_size: How many hosts the batch has, including those that earlier plays lost.
+        batch_size: How many hosts the batch has, including those that failed in earlier plays.
         cursors: The position of each host of the batch.
         gather_facts: The task that gathers facts, if the play has one.
         ended: The play runs no more tasks (``meta: end_play``).
@@ -177,7 +177,7 @@ class PlayState:
         return layers
 
     def _export(self) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
-        """Return what all tasks of the play see of its roles: vars and defaults."""
+        """Return the role vars and defaults that are visible to all tasks of the play."""
         if self._exported_layers is None:
             last_first = self._roles[::-1]
             self._exported_layers = (
@@ -194,7 +194,7 @@ class PlayState:
             self.magic.update(magic.role_name_variables(self._named_roles))
 
     def add_roles(self, roles: Sequence[Role], handlers: Sequence[Node]) -> None:
-        """Add roles whose variables all tasks see from now on, and handlers."""
+        """Make the variables of these roles visible to all tasks, and add the handlers."""
         self.add_role_names(roles)
         new = [role for role in roles if role not in self._roles]
         if new:
@@ -208,12 +208,12 @@ class PlayState:
         return self._role_keys.setdefault(host, list(self.play.role_keys))
 
     def note_role(self, host: str, role: Role | None) -> None:
-        """Record that a host has run a task of a role, so that it skips equal uses of the role."""
+        """Record that a host has run a task of a role, so that it skips identical uses."""
         if role is not None and role.number is not None:
             self._roles_run.setdefault((host, role.number), role)
 
     def _has_run(self, host: str, role: Role) -> bool:
-        """Return whether a host has run an earlier, equal use of a role."""
+        """Return whether a host has run an earlier, identical use of a role."""
         return (
             role.repeated
             and role.number is not None
@@ -226,7 +226,7 @@ class PlayState:
         """Put the hosts of a batch at the start of the play.
 
         Parameters:
-            size: The number of hosts, including those that earlier plays lost.
+            size: The number of hosts, including those that failed in earlier plays.
         """
         self.batch = list(batch)
         self.batch_size = size

@@ -86,7 +86,7 @@ def warn_of_unknown_tags(
 
 
 def find_first_task(play: Play, pattern: str) -> int | None:
-    """Return the ID of a play's first task with a name or pattern, or None."""
+    """Return the ID of the first task in a play that matches a name or pattern, or None."""
     for task in walk(node for section in play.sections for node in section):
         role = f"{task.role.name} : {task.name}" if task.role else task.name
         if pattern in (task.name, role) or fnmatchcase(task.name, pattern):

@@ -64,7 +64,7 @@ class Strategy(ABC):
         self.run.collected(host).assigned[task.register] = unsafe(with_exception(outcome.result))
 
     def _check_notifications(self, outcome: Outcome) -> None:
-        """Make a task fail that notifies an unknown handler, or warn if that is an option."""
+        """Fail a task that notifies an unknown handler, or only warn if the options say so."""
         handlers = self.play.handlers
         for name in list(outcome.notify):
             if not handlers.for_notification(name):
@@ -121,7 +121,7 @@ class Strategy(ABC):
         )
 
     def settle(self, host: str, step: Step, outcome: Outcome) -> None:
-        """Move a host to the task that follows from an outcome."""
+        """Move a host to its next task, which depends on the outcome."""
         cursor = self.play.cursors[host]
         # A role that could not reach its host runs there again if the play repeats it.
         ran = outcome.status not in (Status.SKIPPED, Status.UNREACHABLE)
@@ -192,7 +192,7 @@ class Strategy(ABC):
         if task.action == "meta":
             return
         no_log = task.settings.no_log
-        # A template may have another value for each host, so it counts as true.
+        # A template may have a different value for each host, so it counts as true.
         no_log = self.run.options.no_log if no_log is None else no_log is not False
         self.run.publish(
             TaskStarted(
@@ -214,7 +214,7 @@ class Strategy(ABC):
         return replace(task, args=hide_values(task.args, secrets)) if secrets else task
 
     def publish_included(self, step: Step, outcomes: Mapping[str, Outcome]) -> None:
-        """Publish the source of included tasks, once for all hosts that include the same."""
+        """Publish one event per included file or role and loop item, with all its hosts."""
         hosts: dict[tuple[str, str], list[str]] = {}
         for host, outcome in outcomes.items():
             for included in outcome.included:
@@ -284,7 +284,7 @@ class Strategy(ABC):
 
 
 def _without_secrets(task: Task) -> Task:
-    """Return what can be published of a task with ``no_log``."""
+    """Return a copy of a ``no_log`` task that is safe to publish."""
     settings = task.settings
     return Task(
         at=task.at,

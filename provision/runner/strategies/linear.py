@@ -137,7 +137,7 @@ class Linear(Strategy):
         if limit is None:
             return
         for cursor in self.play.cursors.values():
-            cursor.peek()  # leaves an always that has finished
+            cursor.peek()  # moves the cursor out of a finished `always` section
         lost = sum(cursor.is_lost for cursor in self.play.cursors.values())
         if lost * 100 > float(limit) * self.play.batch_size:
             self.run.failed.update(self.play.reachable())

@@ -7,7 +7,7 @@ not change:
   another is behind. Any other task, such as ``command`` or ``service``, waits until every host has
   finished the tasks before it.
 - If a task fails, the node drops the rest of the series. A dropped task is sent again if its turn
-  comes all the same, for example after ``ignore_errors``.
+  still comes, for example after ``ignore_errors``.
 - A task is not sent while anything that it uses may still change, such as registered results, facts
   or the hosts of the play.
 
@@ -38,7 +38,7 @@ from provision.templating.names import names_in, names_used
 from provision.transport.session import Request, Session, chains
 
 MAX_PENDING_TASKS = 32
-"""Tasks per host that are in progress at the same time."""
+"""The maximum number of tasks in flight per host."""
 
 LOCAL_MODULES = frozenset(
     {"authorized_key", "blockinfile", "copy", "cron", "dpkg_selections", "file", "find", "getent"}
@@ -181,7 +181,7 @@ class Pipeline:
         _check_names(connection, executor.scope, pending)
 
     def _decides_on_next(self, executor: TaskExecutor) -> bool:
-        """Return whether more than the node's reply decides if and how the host continues."""
+        """Return whether the controller must process a task's result before sending the next."""
         task, handlers = executor.task, self._play.handlers
         return (
             bool(task.failed_when)
@@ -192,7 +192,7 @@ class Pipeline:
 
 
 def _check_names(names: frozenset[str] | None, scope: Scope, pending: set[str]) -> None:
-    """Raises _MustWait if a variable may still change, or if the names are unknown (None)."""
+    """Raise _MustWait if a variable may still change, or if the names are unknown (None)."""
     if names is None:
         raise _MustWait
     for name in names:

@@ -76,7 +76,7 @@ def _render(source: Any, scope: Scope, templar: Templar, task: Task) -> Any:
 
 
 def _sources(args: Any, spec: Spec) -> list[Any]:
-    """Split arguments into templates of whole mappings and the others. The last one wins."""
+    """Return the templates that render to mappings, then the named arguments, which win."""
     if not isinstance(args, dict):
         return [args]
     keys = (ARGS_TEMPLATE,) if spec.free_form else (ARGS_TEMPLATE, RAW_PARAMS)

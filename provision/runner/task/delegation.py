@@ -1,4 +1,4 @@
-"""``delegate_to``: run a task on another host, with the variables of its own host."""
+"""``delegate_to``: run a task on another host, with the variables of the original host."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Delegate(NamedTuple):
     """The host that runs a task instead of the task's own host.
 
     Parameters:
-        layers: The delegate's variables as written. They tell how to connect.
+        layers: The delegate's variables as written. They determine how to connect.
         scope: The same, rendered.
     """
 
@@ -54,7 +54,7 @@ def find_delegate(
 
 
 def connection_variables(layers: Layers, delegate: Delegate) -> dict[str, Any]:
-    """Return the delegate's connection variables, except for those that the task itself sets."""
+    """Return the delegate's connection variables, except those set for the original host."""
     *above, defaults = layers.layers
     variables = {
         name: delegate.scope[name]
@@ -64,5 +64,5 @@ def connection_variables(layers: Layers, delegate: Delegate) -> dict[str, Any]:
     if "ansible_host" in variables and not any(
         "ansible_host" in layer for layer in delegate.layers.layers[:-1]
     ):
-        variables["ansible_host"] = delegate.name  # also of an implicit localhost, as in Ansible
+        variables["ansible_host"] = delegate.name  # even for an implicit localhost, as in Ansible
     return variables

@@ -29,7 +29,7 @@ _HINTS: dict[type, str] = {
 """Hints for loops that are not lists, by their type."""
 
 MAX_PENDING_CALLS = 32
-"""Calls of a loop that are in progress at the same time."""
+"""The maximum number of calls in flight for a loop."""
 
 
 @dataclass(slots=True)
@@ -133,7 +133,7 @@ def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[
 
 
 def _with_rendered_control(loop: Loop, scope: Scope, templar: Templar, at: Location) -> Loop:
-    """Return the loop with names and switches of ``loop_control`` in place of templates."""
+    """Return the loop with the variable names and booleans in ``loop_control`` rendered."""
     control: dict[str, Any] = {
         key: identifier(f"loop_control: {key}", templar.render(name, scope), at)
         for key in ("loop_var", "index_var")

@@ -25,7 +25,7 @@ from provision.runner.task.delegation import Delegate, connection_variables, fin
 from provision.templating import OMIT, Scope
 
 MAX_TIMEOUT = 100_000_000
-"""Seconds. Timers cannot be set for much longer."""
+"""The maximum ``timeout`` in seconds. Timers cannot be set for much longer."""
 OPEN_FILES_VARIABLE = "ansible_python_module_rlimit_nofile"
 
 

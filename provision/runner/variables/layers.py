@@ -49,7 +49,7 @@ class Layers(Mapping[str, Any]):
         return False
 
     def among(self, names: frozenset[str]) -> dict[str, Any]:
-        """Return the variables with these names that exist."""
+        """Return the variables with these names, skipping those that are not defined."""
         variables: dict[str, Any] = {}
         for layer in reversed(self.layers):
             for name in layer.keys() & names:

@@ -128,7 +128,7 @@ def connection_defaults(
 
 def role_name_variables(roles: Sequence[Role]) -> dict[str, Any]:
     """Return the names of a play's roles, and of the roles that these depend on."""
-    # All parents of an included role include it. A dependency also has other parents.
+    # A role is a dependency if it has a parent that did not include or import it.
     dependencies = [role.name for role in roles if len(role.parents) > len(role.includers)]
     named = list(
         dict.fromkeys(role.name for role in roles if len(role.parents) == len(role.includers))

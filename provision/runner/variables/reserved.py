@@ -52,7 +52,7 @@ def is_reserved(name: str) -> bool:
 def warn_of_functions(
     variables: Iterable[str], warn: Callable[[str, Location], None], at: Location
 ) -> None:
-    """Warn about variables that hide a function of templates, such as ``lookup``."""
+    """Warn about variables that hide a template function, such as ``lookup``."""
     functions = native_environment().globals
     for name in variables:
         if name in functions:

@@ -88,6 +88,6 @@ def _convert(value: Any) -> Any:
 
 
 def _is_on(plugin: Any, enabled: list[str]) -> bool:
-    """Return whether a plugin is used: most need no setting."""
+    """Return whether a plugin is enabled. Most are enabled by default."""
     older = getattr(plugin, "REQUIRES_WHITELIST", False)
     return not getattr(plugin, "REQUIRES_ENABLED", older) or plugin.ansible_name in enabled

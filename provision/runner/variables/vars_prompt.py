@@ -22,7 +22,7 @@ def ask_for_variables(
 ) -> dict[str, Any]:
     """Return the user's answers by variable.
 
-    There is no question for variables on the command line. Without a terminal the defaults apply.
+    Variables set on the command line get no prompt. Without a terminal the defaults apply.
 
     Raises:
         PlaybookError: There is neither a terminal nor a default.
@@ -63,7 +63,7 @@ def _value_of(entry: dict[str, Any], answer: Any) -> Any:
     """Return the value of the variable: text, hashed if ``encrypt`` is set.
 
     Text that the user enters, or writes as the default, may be a template unless ``unsafe`` is set.
-    The result of a template is never one, because it may come from a node.
+    The result of a template is never rendered again, because it may come from a node.
     """
     value = str(answer)
     may_be_template = isinstance(answer, str) and is_trusted(answer)

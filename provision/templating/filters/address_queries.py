@@ -30,7 +30,7 @@ class Interface(NamedTuple):
     Parameters:
         net: the netaddr.IPNetwork.
         has_prefix: whether the value contains a prefix length or netmask.
-        value: the value as queries that select addresses return it.
+        value: the value that filtering queries, such as ``private``, return on a match.
     """
 
     net: Any

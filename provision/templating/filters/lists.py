@@ -102,7 +102,7 @@ def subelements(obj: Any, subelements: Any, skip_missing: bool = False) -> list[
     Parameters:
         obj: a list or mapping of mappings.
         subelements: the key, as dotted text or as a list of keys.
-        skip_missing: skip items without that key, or with null on the way to it, instead of raising
+        skip_missing: skip items without that key, or with a null parent of it, instead of raising
             an error.
     """
     items = list(obj.values()) if isinstance(obj, Mapping) else obj
@@ -137,7 +137,7 @@ def subelements(obj: Any, subelements: Any, skip_missing: bool = False) -> list[
 
 
 def random(end: Any, start: int | None = None, step: int | None = None, seed: Any = None) -> Any:
-    """Return a random number below ``end`` or item of the list ``end``, repeatable with a seed."""
+    """Return a random number below ``end``, or a random item if ``end`` is a list."""
     source = SystemRandom() if seed is None else Random(seed)
     if isinstance(end, int):
         return source.randrange(start or 0, end, step or 1)

@@ -106,7 +106,7 @@ def items2dict(items: Any, key_name: str = "key", value_name: str = "value") -> 
 
 
 def rekey_on_member(data: Any, key: str, duplicates: str = "error") -> dict[Any, Any]:
-    """Return mappings by the value that each has under a key.
+    """Return a dictionary of the mappings, indexed by their value for ``key``.
 
     Parameters:
         duplicates: ``error`` or ``overwrite`` if two mappings have the same value.

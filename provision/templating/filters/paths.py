@@ -8,7 +8,7 @@ from collections.abc import Callable
 from glob import glob
 from typing import Any
 
-# The paths are text of the user, which os.path keeps unchanged and pathlib would normalize.
+# Use os.path, because pathlib would normalize the paths that the user wrote.
 
 
 def path_join(parts: Any) -> str:

@@ -35,7 +35,7 @@ def to_json(value: Any, **options: Any) -> str:
 
 
 def _with_text_keys(value: Any) -> Any:
-    """Convert keys to the text that JSON has for them, so that they can be sorted."""
+    """Convert keys to their JSON text, so that they can be sorted."""
     if isinstance(value, dict):
         return {
             key if isinstance(key, str) else json.dumps(key): _with_text_keys(item)

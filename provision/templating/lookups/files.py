@@ -39,7 +39,7 @@ def unvault(request: Request) -> list[Any]:
 
 
 def template(request: Request) -> list[Any]:
-    """Return rendered template files. A file with a single expression gives the value's type.
+    """Return rendered template files. A file that is a single expression keeps its type.
 
     ``template_vars`` adds variables. The options for Jinja are those of the module ``template``.
     """
@@ -79,8 +79,7 @@ def fileglob(request: Request) -> list[Any]:
 def first_found(request: Request) -> list[Any]:
     """Return the first file that exists. If there is none, raise an error unless ``skip`` is set.
 
-    ``folder`` is the folder of a role or playbook to search in addition to the role or playbook
-    itself.
+    ``folder`` is a subfolder, such as ``files``, to search first in each role or playbook folder.
     """
     options = request.take(files=[], paths=[], skip=False, folder=".")
     skip = options["skip"]

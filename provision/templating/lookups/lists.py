@@ -168,8 +168,8 @@ def _numbers(options: Mapping[str, Any]) -> Iterator[str]:
         return
     if count == 0:
         return
-    # Like Ansible, add the same offset for a negative stride, which then continues two steps
-    # further.
+    # Like Ansible, subtract 1 even if the stride is negative. Such a sequence then has more than
+    # `count` numbers.
     last = end if count is None else start + count * stride - 1
     assert last is not None
     if stride > 0 and last < start:
