@@ -1,6 +1,6 @@
 ---
-# Create the missing ACL tokens. To prepare a change of the seed, pass the new consul_acl_seed and the current
-# management token as consul_authority_token: the tokens of both seeds are valid then.
+# Create the missing ACL tokens. To prepare a seed rotation, pass the new consul_acl_seed and the current
+# management token as consul_authority_token. Afterwards, the tokens of both seeds are valid.
 - name: Create Consul's tokens
   hosts: consul_servers
   gather_facts: false

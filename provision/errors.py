@@ -23,7 +23,7 @@ from pathlib import Path
 from provision.terminal import clean
 
 EXIT_ABORTED = 99
-"""The exit code after Ctrl-C, or when the user declines a question."""
+"""The exit code after Ctrl-C, or when the user answers no to a confirmation prompt."""
 
 
 @dataclass(frozen=True, slots=True)

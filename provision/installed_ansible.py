@@ -21,9 +21,11 @@ _VERSION = r"^__version__ = ['\"]([^'\"]+)"
 
 
 class InstalledAnsible(NamedTuple):
-    """Parameters:
-    core: the folder of the Python package ``ansible``.
-    version: as in ``2.19.1``.
+    """An installation of ansible-core.
+
+    Parameters:
+        core: the folder of the Python package ``ansible``.
+        version: such as ``2.19.1``.
     """
 
     core: Path

@@ -24,7 +24,7 @@ ALIASED_LIMIT = 250_000
 """How many values the aliases of a document may repeat. Without a limit, ten lines with aliases
 could expand to billions of values and exhaust the memory."""
 _TEXT_SHARE = 64
-"""Characters of text that count as one value."""
+"""The number of characters in a string that count as one value toward ALIASED_LIMIT."""
 _ANCHOR = re.compile(r"&[^\s&]")
 
 

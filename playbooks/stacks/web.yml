@@ -25,7 +25,7 @@ services:
       interval: 2s
       timeout: 2s
       retries: 3
-    # Must be longer than the 4 seconds for which `serve` continues after SIGTERM.
+    # Must be longer than the 5 seconds for which `serve` continues after SIGTERM.
     stop_grace_period: 15s
     # These become tags in Consul, and Traefik creates a router from them. They are labels of the containers, not
     # deploy.labels, because each node registers its own containers.

@@ -53,7 +53,7 @@ class LongForm:
     """Expands the parts of compose files.
 
     Parameters:
-        variables: the values for names without a value in ``environment``.
+        variables: supplies the values of ``environment`` entries that have only a name.
     """
 
     def __init__(self, variables: Mapping[str, str]) -> None:
@@ -152,7 +152,7 @@ class LongForm:
 def _expand_list(
     section: Section, key: str, expand_entry: Callable[[str, Location], list[LocatedDict]]
 ) -> LocatedList:
-    """Return a list with each entry in its short form replaced by mappings."""
+    """Return a list in which the short-form entries are expanded to mappings."""
     expanded = LocatedList()
     expanded.at = section.location(key)
     for entry in section.items(key):

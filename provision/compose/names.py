@@ -130,7 +130,7 @@ class Names:
 
 
 def external_name(section: Section, key: str) -> str | None:
-    """Return the name of an object that exists outside of the stack, or None if it is not one."""
+    """Return the name of an external object, or None if the object belongs to the stack."""
     value = section.raw("external")
     if isinstance(value, dict):
         # The form before version 3.5

@@ -190,7 +190,7 @@ class Section:
         return [text_of(item) for item in items]
 
     def pairs(self, key: str) -> dict[str, str | None]:
-        """Return a mapping of strings, also from a list of ``key=value``.
+        """Read a mapping or a list of ``key=value`` as a dictionary of strings.
 
         A key without a value has the value None.
         """
@@ -213,7 +213,7 @@ class Section:
         return {name: text or "" for name, text in self.pairs(key).items()}
 
     def words(self, key: str) -> list[str] | None:
-        """Return a command's words: a list, or a line that is split like a shell does."""
+        """Return a command as a list of words. A string is split with shell syntax."""
         value = self._data.get(key)
         if value is None:
             return None

@@ -44,7 +44,7 @@ IGNORED_KEYS = {
     "shm_size": "mount a tmpfs at /dev/shm",
     "userns_mode": "a swarm has no such setting",
 }
-# Keys that are errors because the service would behave differently without them, with a hint
+# Refused keys and their hints. Ignoring these keys would change how the service behaves.
 REFUSED_KEYS = {
     "cpu_quota": "use deploy.resources.limits.cpus",
     "cpu_shares": "use deploy.resources.limits.cpus",

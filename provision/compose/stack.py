@@ -25,7 +25,7 @@ class Stack:
     Parameters:
         networks, secrets, configs: ``{name, body}``. Without a body, the object must exist.
         services: the Specs. They refer to networks, secrets and configs by name.
-        warnings: ignored keys with their locations.
+        warnings: messages about unset variables and ignored keys.
     """
 
     name: str

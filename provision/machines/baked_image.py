@@ -80,7 +80,7 @@ def use(engine: Engine, name: str) -> bool:
 
 
 def commit(engine: Engine, container: str, name: str, base: str) -> str:
-    """Remove everything specific from a node, save it as an image, and return the image's ID.
+    """Remove a node's identity and state, save it as an image, and return the image's ID.
 
     The node cannot be used afterwards.
 

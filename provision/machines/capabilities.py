@@ -8,8 +8,8 @@ from pathlib import Path
 from provision.resources import resource
 
 # In the kernel's order: bit n of a mask is the n-th name. See capabilities(7). PERFMON, BPF and
-# CHECKPOINT_RESTORE are missing because Docker 20.10 does not know them. SYS_ADMIN includes what
-# a node needs of them.
+# CHECKPOINT_RESTORE are missing because Docker 20.10 does not know them. Nodes use SYS_ADMIN
+# instead.
 _NAMES = """
 CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE
 NET_BIND_SERVICE NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO
@@ -70,7 +70,7 @@ def bounding_mask(status: str) -> int:
 
 
 def engine_bounding_mask(pid_files: Iterable[Path] = _DAEMON_PID_FILES) -> int | None:
-    """Return the bounding set of the local Docker daemon, or of this process if it is not visible.
+    """Return the bounding set of the local Docker daemon, falling back to that of this process.
 
     Returns:
         None if /proc does not contain it, as on macOS.

@@ -139,7 +139,7 @@ class ClusterSpec:
 
     @property
     def workspace(self) -> Path:
-        """The ``.provision`` folder that contains the state directory."""
+        """The workspace folder that contains the state directory."""
         return self.directory.parent.parent
 
 

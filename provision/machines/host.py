@@ -28,7 +28,7 @@ class Check:
     """The result of one check.
 
     Parameters:
-        status: ``fail`` if no driver can work, ``warn`` if a feature is missing.
+        status: ``fail`` if container nodes cannot run, ``warn`` if a feature is missing.
         finding: description of the result.
         fix: command or step that solves the problem; empty if there is none.
     """

@@ -51,7 +51,8 @@ def size() -> dict[str, int]:
 def nameservers(files: Sequence[Path] = _RESOLVERS) -> list[str]:
     """Return the host's name servers that a node can reach.
 
-    With systemd-resolved, /etc/resolv.conf contains only 127.0.0.53, and another file the servers.
+    With systemd-resolved, /etc/resolv.conf lists only 127.0.0.53, and the real servers are in
+    another file.
     """
     for file in files:
         try:

@@ -1,6 +1,6 @@
 """Locations of a cluster's files.
 
-This module is separate from the store, whose imports take 14 ms at the start of each playbook.
+This module is separate from the store, whose imports would add 14 ms to each playbook run.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ PENDING_HANDLERS_FILE = "owed_handlers.jsonl"
 
 
 def cluster_folder(root: Path, name: str) -> Path:
-    """Return a cluster's directory in a ``.provision`` folder."""
+    """Return a cluster's directory in a workspace."""
     return root.absolute() / "clusters" / name
 
 
 def cluster_names(root: Path) -> list[str]:
-    """Return the names of all clusters in a ``.provision`` folder, sorted."""
+    """Return the names of all clusters in a workspace, sorted."""
     return sorted(path.parent.name for path in root.glob("clusters/*/state.json"))

@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 def download_proxies(environment: Mapping[str, str] = os.environ) -> dict[str, str] | None:
     """Return ``http_proxy``, ``https_proxy`` and ``no_proxy`` for downloads.
 
-    They come from the environment, in upper or lower case. If the environment has none, proxies
-    with a password in apt's configuration are used, because images must not contain them.
+    They come from the environment, in upper or lower case. If it has none, apt's password-protected
+    proxies are used. Passing those as apt options would store the password in the image.
 
     Returns:
         the variables that are not empty, in lower case as apt reads them; None if no proxy
@@ -54,7 +54,7 @@ def is_on_loopback(url: str) -> bool:
 
 
 def _apt_proxies() -> dict[str, str]:
-    """Return the proxies by the names of apt's options, which may be for one server only."""
+    """Return apt's proxy URLs by option name, including options for single servers."""
     try:
         dumped = subprocess.run(
             ["apt-config", "dump"], capture_output=True, check=True, text=True, timeout=10

@@ -34,7 +34,7 @@ class ClusterState:
     Parameters:
         driver: name of the driver that created the machines.
         subnet: network in CIDR notation; None until the driver has chosen one.
-        shape: the declared cluster as plain values; only the cluster layer interprets it.
+        shape: the declared cluster as plain values; only provision.cluster interprets it.
         machines: all machines that were created completely, by name.
     """
 

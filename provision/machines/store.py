@@ -1,6 +1,6 @@
 """The state directory of a cluster. Other tools can read several of its files.
 
-.provision/clusters/NAME/           0700
+WORKSPACE/clusters/NAME/            0700
     state.json                      the declared cluster and its machines
     id                              random ID; distinguishes clusters with the same name
     id_ed25519, id_ed25519.pub      the cluster's SSH key pair
@@ -49,7 +49,7 @@ class ClusterStore:
     error, because it could overwrite the changes of another process.
 
     Parameters:
-        root: the ``.provision`` folder; it does not have to exist.
+        root: the workspace folder; it does not have to exist.
         name: name of the cluster.
 
     Raises:
@@ -81,7 +81,7 @@ class ClusterStore:
 
     @staticmethod
     def names(root: Path) -> list[str]:
-        """Return the names of all clusters in a ``.provision`` folder, sorted."""
+        """Return the names of all clusters in a workspace, sorted."""
         return places.cluster_names(root)
 
     @contextmanager
@@ -91,7 +91,7 @@ class ClusterStore:
         A directory that did not exist before is removed again if no state was written.
 
         Parameters:
-            imported: whether to lock a cluster whose home is another workspace.
+            imported: whether to allow a cluster whose home is another workspace.
 
         Raises:
             UsageError: another process has the lock, or the cluster's home is another workspace.
@@ -287,7 +287,8 @@ class ClusterStore:
     def _make_directory(self) -> None:
         clusters = self.directory.parent
         for parent in (clusters.parent, clusters):
-            # With umask 002 the primary group could write. After `newgrp docker` that is docker.
+            # Set the mode, because umask 002 gives write access to the primary group. After
+            # `newgrp docker`, other users share that group.
             parent.mkdir(parents=True, exist_ok=True, mode=0o755)
         self.directory.mkdir(exist_ok=True)
         self.directory.chmod(0o700)

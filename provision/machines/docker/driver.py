@@ -218,7 +218,7 @@ class DockerDriver:
         return container
 
     def _usable_container(self, cluster: ClusterSpec, name: str, say: Progress) -> Container | None:
-        """Return the machine's container, or remove it and return None if it was never started."""
+        """Return the machine's container or None. Delete a never-started or half-removed one."""
         container = self._find(cluster, name)
         if container is None or container.status not in ("created", "removing", "dead"):
             return container
@@ -335,7 +335,7 @@ def new_container(
 
 
 def _after_earlier_requests(request: Callable[[], T]) -> T:
-    """Repeat a request while the Engine still processes one of a command that was killed."""
+    """Retry a request while the Engine is still busy with a request from a killed command."""
     deadline = time.monotonic() + REQUEST_TIMEOUT
     while True:
         try:

@@ -35,7 +35,7 @@ _FULL_DISK_HINT = (
 # Timeout in seconds for one response. Requests that start a node wait until it has booted.
 _TIMEOUT = 180
 
-# The first request contains no version, so the response tells the Engine's version.
+# A placeholder for the first client, which only asks the Engine for its API version.
 _ANY_VERSION = "1.41"
 
 
@@ -206,7 +206,7 @@ class Engine:
             return self._explain(error), None
 
     def _explain(self, error: Exception) -> str:
-        """Return why the Engine cannot be used, and after a semicolon how to fix it."""
+        """Return why the Engine cannot be used and how to fix it, separated by a semicolon."""
         text = str(error)
         parts = urlsplit(self.url)
         if "Permission denied" in text or "PermissionError" in text:

@@ -44,7 +44,7 @@ class EngineHost:
 
     @classmethod
     def remote(cls, engine: Engine, image: str) -> EngineHost:
-        """Describe another machine, and raise its inotify limit, with a temporary container.
+        """Use a temporary container to inspect a remote host and raise its inotify limit.
 
         Parameters:
             image: a node image that the Engine has.

@@ -1,4 +1,4 @@
-"""Docker labels that identify what provision created. It never changes anything without them."""
+"""Docker labels that identify what provision created. It leaves unlabeled objects alone."""
 
 from __future__ import annotations
 

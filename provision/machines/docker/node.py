@@ -64,7 +64,7 @@ _IN_PROGRESS = ("is already in use by container", "volume is in use", "already i
 def is_in_progress(error: MachineError) -> bool:
     """Return whether the Engine is still processing the request of an earlier command.
 
-    It then uses the container's name or its volumes, or is removing the container.
+    In that case, the container's name or volumes are in use, or the container is being removed.
     """
     return any(word in error.message for word in _IN_PROGRESS)
 
@@ -103,7 +103,7 @@ def start_new(engine: Engine, plan: NodePlan, say: Progress) -> Container:
 
 
 def _can_be_privileged(host: EngineHost) -> bool:
-    """Return False if the Engine lacks capabilities, because trying would only take time."""
+    """Return False if the Engine lacks capabilities, to skip an attempt that would fail."""
     return host.bounding_mask is None or not capabilities.missing(host.bounding_mask)
 
 

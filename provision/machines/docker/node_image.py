@@ -25,7 +25,7 @@ REPOSITORY = "provision-node"
 LABEL = "provision.node"
 SOURCES = ("auto", "registry", "mmdebstrap")
 
-# Seconds that the Engine has to reach its registry. A short time, because there may be no registry.
+# Timeout in seconds for reaching the registry. It is short, because there may be no registry.
 _REGISTRY_TIMEOUT = 3
 _RECIPE = ("Dockerfile", "packages.txt", "provision-node-init", "setup.sh")
 _ARCHITECTURES = {"amd64": "x86_64", "arm64": "aarch64"}

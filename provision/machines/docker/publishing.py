@@ -93,7 +93,7 @@ def published_ports(container: Container) -> dict[int, int]:
 
 
 def _addresses(host: str) -> list[str]:
-    """Return the most specific address first, then all: the host may be behind NAT."""
+    """Return the addresses to bind to: the host's own, then 0.0.0.0 in case it is behind NAT."""
     try:
         address = socket.gethostbyname(host)
     except OSError:

@@ -201,7 +201,7 @@ def mke2fs_command(root: Path, disk: Path, blocks: int) -> list[str]:
 
 
 def _path() -> str:
-    """Return a PATH that contains mke2fs, which ordinary users' PATH does not."""
+    """Return a PATH that contains mke2fs, which is not on the PATH of ordinary users."""
     return os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
 
 

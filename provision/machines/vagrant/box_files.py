@@ -13,7 +13,7 @@ from provision.errors import MachineError
 
 SECTOR = 512
 FIRST_SECTOR = 2048
-"""Start of the only partition in bytes. The boot loader is in the gap before it."""
+"""Start of the only partition in sectors. The boot loader is in the gap before it."""
 
 _BOOT_CODE = 440
 _LINUX = 0x83

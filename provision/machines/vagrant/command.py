@@ -56,7 +56,7 @@ class Command(Vagrant):
     """The ``vagrant`` command in one directory, with a timeout for each run.
 
     Vagrant's output goes to files instead of pipes, so that Vagrant can finish if this process is
-    killed. Vagrant 2.3.4 never ends if its output is a pipe without a reader, and keeps its locks.
+    killed. Vagrant 2.3.4 hangs and keeps its locks if its output is a pipe without a reader.
 
     Parameters:
         root: folder of the Vagrantfile.
@@ -193,7 +193,7 @@ def clean(line: str) -> str:
 
 
 def ssh_config(vagrant: Any, name: str) -> dict[str, str]:
-    """Return the output of ``vagrant ssh-config`` by lower-case option.
+    """Return the options from ``vagrant ssh-config``, with lower-case names.
 
     Raises:
         MachineError: the machine is not running.

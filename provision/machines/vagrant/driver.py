@@ -105,7 +105,7 @@ class VagrantDriver:
             if self._exists(cluster, shape, spec.name):
                 # Vagrant configures the network and the host name only when it creates a machine.
                 say(spec.name, "an earlier run left it incomplete; creating it again")
-                with creation_lock(spec.name, say):  # removes networks that other machines may need
+                with creation_lock(spec.name, say):  # Vagrant may also remove shared networks
                     self._remove(cluster, shape, spec.name, say)
             self._up(cluster, spec.name, say, new=True)
         elif self._state(cluster, spec.name) is not MachineState.RUNNING:

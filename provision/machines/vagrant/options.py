@@ -25,7 +25,7 @@ class Options:
         provider: ``auto`` selects VirtualBox if it works, otherwise libvirt.
         virtualization: for libvirt: ``kvm``, ``qemu`` (emulation), or ``auto``.
         boot_timeout: seconds to wait until a machine answers SSH.
-        direct_boot: kernel, initrd (paths) and cmdline for libvirt and boxes without a boot loader.
+        direct_boot: for libvirt: kernel, initrd and cmdline for a box that has no boot loader.
     """
 
     provider: str = "auto"

@@ -14,7 +14,7 @@ from provision.machines.vagrant.shape import mark, network_names, pick_subnets
 
 
 def first_shape(cluster: ClusterSpec, options: Options, say: Progress) -> dict[str, Any]:
-    """Return the Vagrantfile's settings without machines. They stay the same for the cluster.
+    """Return the Vagrantfile's settings for a new cluster that has no machines yet.
 
     Raises:
         UsageError: the requested subnet cannot be used.

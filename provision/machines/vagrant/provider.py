@@ -69,7 +69,7 @@ def _docker() -> list[str]:
 
 
 def kvm_works(cpuinfo: Path = Path("/proc/cpuinfo"), device: Path = Path("/dev/kvm")) -> bool:
-    """Return whether KVM works. Without support by the CPU, it exists but hangs."""
+    """Return whether KVM works. Without CPU support, /dev/kvm can exist, but VMs hang."""
     try:
         flags = cpuinfo.read_text(encoding="ascii", errors="replace")
     except OSError:

@@ -5,7 +5,7 @@ CLUSTER/vagrant/
     shape.json      settings for the Vagrantfile
     NAME.console    output of the machine's serial console
     NAME.log        Vagrant's output about the machine
-    NAME.keys       the machine's public host keys; written when it is complete
+    NAME.keys       the machine's public host keys; written when the machine is fully created
     NAME.lock       held while Vagrant works on the machine
 """
 
@@ -110,7 +110,7 @@ def mark(cluster: ClusterSpec) -> str:
 
 
 def network_names(cluster: ClusterSpec) -> tuple[str, str]:
-    """Return the names of libvirt's networks: the nodes' network, and the one to the outside."""
+    """Return the names of libvirt's networks: the nodes' network, and the NAT network."""
     return f"provision-{cluster.name}", f"provision-{cluster.name}-nat"
 
 
@@ -131,7 +131,7 @@ def machine_entry(spec: MachineSpec, subnet: str, console: Path) -> dict[str, An
 
 
 def box_of(image: str | None) -> tuple[str, str | None]:
-    """Return a box's name and, if it is a file, its path.
+    """Return a box's name and, if it is a file, its URL.
 
     Raises:
         UsageError: the file does not exist.
@@ -150,15 +150,15 @@ def box_of(image: str | None) -> tuple[str, str | None]:
             f"the box {image} does not exist",
             hint=f"run `provision image box --output {image}` to build it",
         ) from None
-    # The name contains a hash of the content, because Vagrant never reads a known box again.
+    # Vagrant caches boxes by name, so the name contains the file's modification time and size.
     return f"provision/{path.stem}-{int(stat.st_mtime):x}-{stat.st_size:x}", path.as_uri()
 
 
 def pick_subnets(cluster: ClusterSpec, provider: str) -> tuple[str, str]:
-    """Return the nodes' network and one to the outside.
+    """Return the subnets of the nodes' network and of the NAT network.
 
     Raises:
-        UsageError: the requested one overlaps with another, is too small, or VirtualBox refuses it.
+        UsageError: the requested subnet is in use or VirtualBox refuses it, or none is free.
     """
     used = dict(subnets.host_routes())
     requested = subnets.parse(cluster.subnet) if cluster.subnet else None

@@ -22,7 +22,7 @@ _WAITING_LINE = re.compile(r"Waiting for (?:domain|machine|the machine)")
 _HOST_KEY = re.compile(r"provision-host-key (\S+ \S+)")
 _STEP = re.compile(r"==> [^:]+: (.*)")
 
-# Variables of the user for plain Vagrant. The driver's Vagrant must not use them.
+# Users may set these variables for their own Vagrant runs. They must not affect the driver.
 _REMOVED_VARIABLES = (
     "VAGRANT_CWD",
     "VAGRANT_VAGRANTFILE",
@@ -96,7 +96,7 @@ def bring_up(
         new: whether to configure a new machine and pin its host keys.
 
     Raises:
-        MachineError: the machine does not start; the hint contains Vagrant's and its last output.
+        MachineError: the machine does not start; the hint contains its last console lines.
     """
     folder = ShapeFolder(cluster)
     # Otherwise libvirt's log daemon creates the file, and the user cannot read it.

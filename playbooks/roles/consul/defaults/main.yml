@@ -2,21 +2,21 @@
 # Where Consul comes from:
 #   release       HashiCorp's releases, at consul_version, checked against SHA256SUMS
 #   file          consul_file, a file on the controller: the release's zip or the program itself
-#   distribution  Debian's package; where the node's own suite has none, Debian bullseye's, and
-#                 nothing but this one package from there
-#   auto          keeps an installed Consul. Otherwise the release if it can be downloaded, or
-#                 else the distribution.
-# To change the version of an installed Consul, name the source.
+#   distribution  Debian's package. If the node's release has none, this one package is
+#                 installed from Debian bullseye.
+#   auto          keeps an installed Consul. Otherwise uses release if it can be downloaded,
+#                 and distribution if not.
+# To change the version of an installed Consul, set a source other than auto.
 consul_source: auto
 
-# The version that source release installs.
+# Version to install from HashiCorp's releases.
 consul_version: 1.21.5
 
 # HashiCorp's releases, or a mirror that has VERSION/consul_VERSION_linux_ARCH.zip and
 # VERSION/consul_VERSION_SHA256SUMS.
 consul_release_url: https://releases.hashicorp.com/consul
 
-# Path on the controller, for consul_source file.
+# Path on the controller, used with `consul_source: file`.
 consul_file: ""
 
 consul_datacenter: dc1
@@ -27,15 +27,15 @@ consul_data_dir: /var/lib/consul
 consul_gossip_key: ""
 
 # TLS between all nodes, and ACLs that deny by default. A running cluster gets them without an outage. They cannot
-# be disabled again. False is for throw-away labs.
+# be disabled again. Use false only for short-lived test clusters.
 consul_secure: true
 
-# Seed of all ACL tokens: 32 random bytes in base64. Required where consul_secure;
+# Seed of all ACL tokens: 32 random bytes in base64. Required if consul_secure is true;
 # provision writes one to the cluster's group_vars/all/secrets.yml.
 consul_acl_seed: ""
 
-# Folder on the controller: ca.pem, servers/NODE.pem, servers/NODE-key.pem. Required where
-# consul_secure; `provision up` and `provision consul certificates` write it.
+# Folder on the controller: ca.pem, servers/NODE.pem, servers/NODE-key.pem. Required if consul_secure is true;
+# `provision up` and `provision consul certificates` write it.
 consul_tls_files: ""
 
 # Address and port at which servers accept HTTPS from clients with a certificate. Plain HTTP is available only on
@@ -46,7 +46,7 @@ consul_https_port: 8501
 # Enable the web interface.
 consul_ui: true
 
-# Factor for raft's timeouts, 1 to 10. With 1 a lost leader is replaced soonest; slow machines need more.
+# Multiplier for raft's timeouts, from 1 (fastest failover) to 10 (for slow machines).
 consul_raft_multiplier: 2
 
 # How long metrics are kept for Prometheus, see /v1/agent/metrics?format=prometheus.
@@ -55,7 +55,7 @@ consul_prometheus_retention: 1h
 # HOST:PORT of a StatsD server that also receives all metrics; "" for none.
 consul_statsd_address: ""
 
-# A server that was stopped for longer refuses to start (Consul 1.15.3 and later).
+# A server that was offline for longer than this refuses to start (Consul 1.15.3 and later).
 consul_server_rejoin_age_max: 8760h
 
 consul_log_level: INFO
@@ -77,11 +77,11 @@ consul_dns_container_address: 172.17.0.1
 # Restart all agents, one at a time, even if nothing has changed.
 consul_restart: false
 
-# Seconds to wait for the cluster to be healthy, after each step that touches it.
+# Seconds to wait for the cluster to be healthy after each step.
 consul_wait: 120
 
-# Systems on which the role installs Consul, and architectures as `uname -m` prints them. If a host has another
-# one, nothing is installed on any host.
+# Systems on which the role installs Consul, and architectures as `uname -m` prints them. If one host is unsupported,
+# nothing is installed on any host.
 consul_supported_systems:
   Debian: ["11", "12", "13"]
   Ubuntu: ["22.04", "24.04"]

@@ -19,7 +19,7 @@ argument_specs:
       consul_file:
         type: str
         default: ""
-        description: Path on the controller of the release's zip or the program itself.
+        description: Path of a release's zip file or of the Consul binary, on the controller.
       consul_datacenter:
         type: str
         default: dc1
@@ -61,7 +61,7 @@ argument_specs:
       consul_raft_multiplier:
         type: int
         default: 2
-        description: Factor for raft's timeouts, 1 to 10. With 1 a lost leader is replaced soonest; slow machines need more.
+        description: Multiplier for raft's timeouts, from 1 (fastest failover) to 10 (for slow machines).
       consul_prometheus_retention:
         type: str
         default: 1h
@@ -73,7 +73,7 @@ argument_specs:
       consul_server_rejoin_age_max:
         type: str
         default: 8760h
-        description: A server that was stopped for longer refuses to start (Consul 1.15.3 and later).
+        description: A server that was offline for longer than this refuses to start (Consul 1.15.3 and later).
       consul_log_level:
         type: str
         default: INFO

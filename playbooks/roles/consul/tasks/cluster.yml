@@ -26,10 +26,10 @@
     fail_msg: consul_tls_files has to be a folder of certificates. Create it with `provision consul certificates`.
     quiet: true
 
-# In check mode Consul may still have to be installed: there is nothing to compare then.
+# In check mode Consul may not be installed yet, so there is nothing to compare.
 - name: Form the cluster
   when: consul_installed_version | length > 0
-  # Consul answers on the node itself, whatever proxy the node's environment names.
+  # Consul listens on the node itself, so requests must not go through a proxy.
   module_defaults:
     ansible.builtin.uri: {use_proxy: false}
   block:
@@ -40,7 +40,7 @@
       ansible.builtin.import_tasks: preconditions.yml
       any_errors_fatal: true
 
-    # A running cluster without TLS and ACLs gets them in three stages, every other one needs one stage.
+    # Enabling TLS and ACLs in a running cluster takes three stages. All other runs have one stage.
     - name: Configure and start Consul
       ansible.builtin.include_tasks: stage.yml
       loop: "{{ consul_stages }}"

@@ -55,7 +55,7 @@
         group: root
         mode: "0644"
 
-    # Module apt cannot update a single list.
+    # The apt module cannot update a single list.
     - name: Update bullseye's package list # noqa: command-instead-of-module
       ansible.builtin.command: >-
         apt-get update -o Dir::Etc::SourceList=sources.list.d/consul.list

@@ -90,7 +90,7 @@
     mode: "0755"
   when: consul_uses_resolved
 
-# systemd-resolved asks only one of its servers. The empty DNS= removes those of earlier files.
+# systemd-resolved asks only one of its servers. The empty DNS= clears the servers that earlier files set.
 - name: Let systemd-resolved ask dnsmasq
   ansible.builtin.copy:
     content: |
@@ -105,14 +105,14 @@
   register: consul_resolved
   when: consul_uses_resolved
 
-# A handler would run too late: the node uses it next.
+# A handler would run too late, because the following tasks need the new DNS settings.
 - name: Restart systemd-resolved # noqa: no-handler
   ansible.builtin.systemd_service:
     name: systemd-resolved
     state: restarted
   when: consul_resolved is changed
 
-# This comes last, so that the node can resolve names until here.
+# This comes last, so that name resolution keeps working while dnsmasq is set up.
 - name: Let the node ask dnsmasq
   ansible.builtin.copy:
     content: "{{ (['nameserver 127.0.0.1'] + consul_resolv_others) | join('\n') }}\n"

@@ -1,6 +1,6 @@
 ---
-# Autopilot answers 429 while the cluster is not healthy. It first answers 2 seconds after an election. The servers
-# of a new cluster are voters from the start.
+# Autopilot answers 429 while the cluster is not healthy. Its first report comes 2 seconds after an election. A new
+# cluster skips this wait, because its servers are voters from the start.
 - name: Wait until every server is a healthy voter
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/operator/autopilot/health
@@ -27,7 +27,7 @@
   delay: "{{ 0.2 }}"
   run_once: true
 
-# After a lost quorum, agents look for each other only every 30 seconds, at random.
+# After a lost quorum, an agent tries to reconnect only every 30 seconds, to one random member.
 - name: Reconnect missing members
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/join/{{ hostvars[item].consul_status.address }}

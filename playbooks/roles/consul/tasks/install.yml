@@ -23,7 +23,7 @@
   ansible.builtin.include_tasks: source.yml
   when: consul_source != 'auto' or not consul_installed_version
 
-# The package sets other modes, so this comes after it.
+# This comes after the installation, because the package sets different permissions.
 - name: Create Consul's directories
   ansible.builtin.file:
     path: "{{ item.path }}"

@@ -1,5 +1,5 @@
 ---
-# Each check concerns one node, but all nodes stop if one of them fails: nothing is changed then.
+# If a check fails on one node, the play stops on all nodes.
 - name: Check that the node is in the right datacenter
   ansible.builtin.assert:
     that: consul_status.datacenters | difference([consul_datacenter]) | length == 0

@@ -1,5 +1,6 @@
 ---
-# They belonged to nodes that were removed, or to a replaced seed. An unreachable node may still use one.
+# Delete the tokens of removed nodes and of replaced seeds. Nothing is deleted while a node is unreachable, because it
+# may still use an old token.
 - name: List the tokens
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/acl/tokens

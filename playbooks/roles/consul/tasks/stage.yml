@@ -41,8 +41,8 @@
     state: started
   when: not consul_is_server
 
-# The service touches /run/consul/started when it starts. Comparing files finds restarts that an
-# interrupted run has left, and upgraded programs. A new list of servers needs no restart.
+# The service touches /run/consul/started when it starts. Unlike a handler, comparing file times also detects an
+# upgraded binary and changes from an interrupted run. A new list of servers needs no restart.
 - name: List what changed since Consul started
   ansible.builtin.command: >-
     find /etc/consul.d /etc/systemd/system/consul.service /usr/local/bin/consul /usr/bin/consul

@@ -26,14 +26,14 @@ consul_tls_directory: /etc/consul.d/tls
 # The port opens only when servers verify all incoming connections.
 consul_serves_https: "{{ consul_is_server and consul_stage | int >= 3 }}"
 
-# The status of every reached node before this run changed anything, see tasks/status.yml.
+# The status of every reachable node before this run changed anything, see tasks/status.yml.
 consul_statuses: >-
   {{ ansible_play_hosts | map('extract', hostvars) | selectattr('consul_status', 'defined')
      | map(attribute='consul_status') | list }}
 consul_running: "{{ consul_statuses | selectattr('leader') | list }}"
 consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 
-# The stages that this run goes through, so that all nodes understand each other at any time:
+# The stages that this run goes through, so that all nodes can communicate throughout:
 #   0  no TLS and no ACLs
 #   1  servers accept TLS and plain connections; ACLs are enabled and allow everything
 #   2  nodes connect to servers with TLS; agents have tokens
@@ -45,7 +45,7 @@ consul_stages: >-
      else range([consul_highest_stage | int, 1] | max, 4) | list }}
 consul_highest_stage: "{{ consul_running | map(attribute='stage') | map('int') | max }}"
 
-# The server that leads. The first server of the play if the nodes' status was not read.
+# The leader, or the first server of the play if the nodes' status was not read.
 consul_leader_host: >-
   {{ consul_statuses | selectattr('address', 'equalto', consul_leader_answer.json | regex_replace(':[0-9]+$', ''))
      | map(attribute='host') | first | default(inventory_hostname) }}

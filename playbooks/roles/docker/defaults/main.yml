@@ -2,8 +2,8 @@
 # Source of Docker Engine:
 #   distribution  the distribution's package, docker.io
 #   docker-ce     Docker's own packages
-#   auto          keeps an installed Engine. Otherwise docker-ce if Docker's repository can be reached, or
-#                 else the distribution.
+#   auto          keeps an installed Engine. Otherwise uses docker-ce if Docker's repository can be reached,
+#                 and distribution if not.
 docker_source: auto
 
 # Version to install on nodes without Docker, such as 28 or 28.5.2. The default is the latest.
@@ -45,7 +45,7 @@ docker_tls_keep: false
 docker_dns: "{{ [consul_dns_container_address | default('172.17.0.1')] if consul_dns | default(false) | bool else [] }}"
 
 # Legacy cluster store for overlay networks without a swarm, such as consul://127.0.0.1:8500. It needs Docker 20.10 or
-# older, and excludes swarm mode. Run playbooks/cluster-store.yml to set it up.
+# older, and does not work in swarm mode. Run playbooks/cluster-store.yml to set it up.
 docker_cluster_store: ""
 
 # Environment variables of Docker Engine, such as HTTPS_PROXY.
@@ -59,7 +59,7 @@ docker_restart: true
 # mode, or `hosts`, which conflicts with the service's command line.
 docker_daemon_options: {}
 
-# Systems on which the role installs Docker, and architectures as `uname -m` prints them. If a host has another one,
+# Systems on which the role installs Docker, and architectures as `uname -m` prints them. If one host is unsupported,
 # nothing is installed on any host.
 docker_supported_systems:
   Debian: ["11", "12", "13"]

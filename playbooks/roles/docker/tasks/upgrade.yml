@@ -15,7 +15,7 @@
       Docker in the way in which it was installed.
     quiet: true
 
-# This also installs missing packages: since Debian 13, the client has its own.
+# This also installs missing packages: since Debian 13, the client is a separate package.
 - name: Upgrade Docker's packages # noqa: package-latest
   ansible.builtin.apt:
     name: >-

@@ -15,7 +15,7 @@ docker_packages_of_source:
        else ['docker.io'] }}
   docker-ce: [docker-ce, docker-ce-cli, containerd.io]
 
-# The files that Docker reads when it starts. If one of them is newer, Docker has to restart.
+# The files that Docker reads when it starts. If one of them has changed since then, Docker has to restart.
 docker_configuration:
   - /etc/docker/daemon.json
   - /etc/docker/environment
@@ -34,7 +34,7 @@ docker_uses_cluster_store: "{{ docker_cluster_store | length > 0 and docker_inst
 docker_address: >-
   {{ cluster_address | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
 
-# Traffic between the nodes must not go through a proxy, because managers could not join each other.
+# Traffic between the nodes must not go through a proxy. Otherwise managers cannot join each other.
 docker_proxies: "{{ proxy_environment | default({}) | combine(docker_environment) }}"
 docker_no_proxy: >-
   {{ [docker_proxies.NO_PROXY | default(''), docker_proxies.no_proxy | default(''),

@@ -17,7 +17,7 @@
     update_cache: true
     cache_valid_time: 3600
 
-# In check mode the package may still have to be installed, and its group is missing.
+# In check mode the package may not be installed yet, so its group may be missing.
 - name: Check whether node exporter's group exists
   ansible.builtin.command: getent group prometheus
   register: monitoring_group

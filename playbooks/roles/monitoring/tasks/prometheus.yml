@@ -24,7 +24,7 @@
   failed_when: false
   check_mode: false
 
-# In check mode Prometheus may still have to be installed: there is nothing to compare then.
+# In check mode Prometheus may not be installed yet, so there is nothing to compare.
 - name: Configure Prometheus
   when: monitoring_found.rc == 0
   block:

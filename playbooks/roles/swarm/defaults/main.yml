@@ -1,22 +1,22 @@
 ---
-# Address or interface at which other nodes reach this one, with or without a port; a host variable. Empty for
-# cluster_address, ansible_host, or the address of the default route.
+# Address or interface at which other nodes reach this one, with or without a port; a host variable. If empty, the role
+# uses cluster_address, ansible_host, or the address of the default route.
 swarm_advertise_address: ""
 
 # Address at which the node listens for other nodes; a host variable.
 swarm_listen_address: 0.0.0.0:2377
 
-# Address or interface for the overlay networks' traffic; a host variable. Empty for the advertised one.
+# Address or interface for the overlay networks' traffic; a host variable. Defaults to the advertised address.
 swarm_data_path_address: ""
 
 # Address pools for overlay networks, in CIDR, and the prefix length of a network taken from them. Only
-# used when the swarm is created. Empty and 0 for Docker's defaults (10.0.0.0/8, /24), or for a part of
-# 10.0.0.0/8 without nodes, such as 10.255.0.0/16, where nodes have addresses in it.
+# used when the swarm is created. [] and 0 select Docker's defaults (10.0.0.0/8, /24). If nodes have addresses in
+# 10.0.0.0/8, the default pool is a part of it that contains no node, such as 10.255.0.0/16.
 swarm_default_addr_pool: []
 swarm_subnet_size: 0
 
 # UDP port of the overlay networks' traffic; 0 for Docker's default (4789). Used when the swarm is
-# created. Under ansible-playbook it needs Docker's SDK for Python 6 on the node.
+# created. Under ansible-playbook it needs version 6 of Docker's SDK for Python on the node.
 swarm_data_path_port: 0
 
 # Require the unlock key when a manager restarts. Null keeps the present setting.
@@ -43,5 +43,5 @@ swarm_node_labels: {}
 swarm_networks:
   - {name: services, subnet: 10.10.1.0/24, attachable: true}
 
-# Seconds to wait for nodes to be ready, after each step that touches them.
+# Seconds to wait for nodes to be ready after each step.
 swarm_wait: 60

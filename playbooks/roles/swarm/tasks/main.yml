@@ -19,7 +19,7 @@
     listen_addr: "{{ swarm_listen_address }}"
     data_path_addr: "{{ swarm_data_path_address or omit }}"
     default_addr_pool: "{{ swarm_address_pool or omit }}"
-    # Docker needs a size with a pool: without one it never allocates a network.
+    # A custom pool needs a subnet size. Without one, Docker never allocates a network.
     subnet_size: "{{ swarm_subnet_size or (24 if swarm_address_pool else omit) }}"
     data_path_port: "{{ swarm_data_path_port or omit }}"
   # The answer contains the join tokens.
@@ -34,7 +34,7 @@
   ansible.builtin.include_tasks: status.yml
   when: swarm_live | length == 0
 
-# In check mode the swarm may not exist yet: there is nothing to compare then.
+# In check mode the swarm may not exist yet, so there is nothing to compare.
 - name: Configure the swarm
   when: swarm_live | length > 0
   block:
@@ -95,7 +95,7 @@
       loop: "{{ swarm_networks }}"
       loop_control:
         label: "{{ item.name }}"
-      # On slow machines the managers may not agree in time right after the joins.
+      # On slow machines this request can time out right after nodes have joined.
       register: swarm_created
       until: swarm_created is not failed
       retries: 5

@@ -1,5 +1,5 @@
 ---
-# Each check concerns one node, but all nodes stop if one of them fails: nothing is changed then.
+# If a check fails on one node, the play stops on all nodes.
 - name: Check that swarm mode is possible
   ansible.builtin.assert:
     that: docker_cluster_store | default('') | length == 0

@@ -1,5 +1,5 @@
 ---
-# A machine was created again under its name. The swarm notices after a moment that its former member is down. A
+# If a machine is recreated with the same name, the swarm takes a moment to mark the old member as down. A
 # member that stays up is another machine with the same name, and is not removed.
 - name: Wait until the lost members are down
   community.docker.docker_node_info:

@@ -1,6 +1,6 @@
 ---
 # Members that failed to join, or whose copy of the managers' data is damaged, do not come back by themselves.
-# While other managers answer, they have all data, so these members can leave and join again.
+# The managers that still answer have all data, so these members can leave and join again.
 - name: List the swarm's nodes
   community.docker.docker_node_info:
   register: swarm_members

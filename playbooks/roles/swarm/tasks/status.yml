@@ -26,7 +26,7 @@
       failed_when: false
 
     # If a manager's data is damaged, Docker answers for some seconds after each start, until it hears from
-    # the leader. In check mode Docker may still have to be installed or started.
+    # the leader. In check mode Docker may not be installed or running yet.
     - name: Ask Docker again
       community.docker.docker_host_info:
       register: swarm_host
@@ -35,7 +35,7 @@
       delay: 1
       ignore_errors: true
 
-    # Not `journalctl --grep`: not every build of it has pattern matching.
+    # Use grep, because some builds of journalctl do not support --grep.
     - name: Read Docker's last error # noqa: risky-shell-pipe
       ansible.builtin.shell: >-
         journalctl --unit docker --output cat --since -5min
@@ -57,7 +57,7 @@
       manager_address: >-
         {{ swarm_info.RemoteManagers | default([], true) | selectattr('NodeID', 'equalto', swarm_info.NodeID | default(''))
            | map(attribute='Addr') | first | default('') }}
-      # Not every such message mentions raft, but its log line does (module=raft).
+      # An error about damaged data may not mention raft, but its log line always does (module=raft).
       damaged: "{{ swarm_host.host_info is not defined and 'raft' in (swarm_crash | default({})).stdout | default('') }}"
       error: >-
         {{ swarm_info.Error | default('') if swarm_host.host_info is defined

@@ -10,10 +10,10 @@ swarm_settled: >-
          and (swarm_info.ControlAvailable or swarm_info.LocalNodeState != 'active'
               or swarm_info.NodeID not in swarm_info.RemoteManagers | map(attribute='NodeID'))) }}
 
-# The status of every reached node, see tasks/status.yml; managers first, in the play's order.
+# The status of every reachable node, see tasks/status.yml; managers first, in the play's order.
 swarm_statuses: "{{ ansible_play_hosts | map('extract', hostvars, 'swarm_status') | list }}"
 
-# The IDs of the swarms that the reached managers are in, and those managers.
+# The IDs of the swarms that the reachable managers are in, and those managers.
 swarm_clusters: "{{ swarm_statuses | map(attribute='cluster') | select | unique | list }}"
 swarm_live: "{{ swarm_statuses | selectattr('cluster') | map(attribute='host') | list }}"
 
@@ -29,7 +29,7 @@ swarm_own_address: >-
   {{ swarm_advertise_address or cluster_address
      | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
 
-# Containers cannot reach hosts whose addresses their overlay network contains, and Docker's own pool
+# Containers cannot reach hosts with addresses inside their overlay network's subnet, and Docker's own pool
 # begins with 10.0.0.0/24. If nodes have addresses in 10.0.0.0/8, another part of it is used.
 swarm_address_pool: "{{ swarm_default_addr_pool or (['10.' ~ swarm_free_octet ~ '.0.0/16'] if swarm_node_octets else []) }}"
 swarm_free_octet: "{{ range(255, 0, -1) | map('string') | reject('in', swarm_node_octets) | first }}"
@@ -38,7 +38,7 @@ swarm_node_octets: >-
 
 swarm_member_names: "{{ swarm_members.nodes | map(attribute='Description.Hostname') | list }}"
 
-# Members that have the name of a reached node, but not its ID: their machines were lost and created again.
+# Members that have the name of a reachable node, but not its ID: their machines were lost and created again.
 swarm_lost: >-
   {{ swarm_members.nodes
      | selectattr('Description.Hostname', 'in', swarm_statuses | map(attribute='name') | list)
