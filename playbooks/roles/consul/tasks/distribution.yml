@@ -56,7 +56,7 @@
         group: root
         mode: "0644"
 
-    # Module apt cannot update a single list. apt's cache would contain only this list, so it is not built.
+    # The apt module cannot update a single list. apt's cache would contain only this list, so it is not built.
     - name: Update bullseye's package list # noqa: command-instead-of-module
       ansible.builtin.command: >-
         apt-get update -o Dir::Etc::SourceList=sources.list.d/consul.list

@@ -84,8 +84,8 @@
         enabled: true
       when: not ansible_check_mode or docker_found.rc == 0
 
-    # Docker writes its PID file when it starts. Comparing files also finds a restart that an interrupted run has left.
-    # Check mode writes no files, so there the results of the tasks count.
+    # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
+    # Check mode writes no files, so it uses the results of the tasks instead.
     - name: Compare the running Docker with its configuration
       ansible.builtin.command: find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid
       register: docker_outdated
