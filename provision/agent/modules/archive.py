@@ -7,7 +7,7 @@ import glob
 import os
 import shutil
 import tempfile
-from typing import Any, Dict, List, Tuple
+from typing import Any, Dict, List, Set, Tuple
 
 from provision.agent import archives, file_info, files, permissions, safe_path
 from provision.agent.spec import Param, Spec
@@ -99,6 +99,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         state = kind if os.path.exists(dest) else "absent"
         return {**file_info.describe(dest), **result, "dest_state": state}
     members = _members(existing, root, dest, args["exclusion_patterns"] or [])
+    if args["remove"] and os.path.isfile(dest) and all(_is_folder(path) for path, _ in members):
+        # An earlier run has removed the files, so the archive is their only copy.
+        return {**file_info.describe(dest), **result, "dest_state": "archive"}
     folders = args["format"] != "zip"
     result["archived"] = [path for path, _ in members if folders or not os.path.isdir(path)]
     kind = "incomplete" if missing else "archive"
@@ -108,7 +111,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     result["changed"] = _write(task, dest, members, single)
     if args["remove"]:
         result["changed"] = True
-        _remove(task, existing)
+        archived = {path for path, _ in members}
+        _remove(task, existing, archived.union(filter(os.path.isdir, existing)))
     described = file_info.describe(dest)
     if not task.check and os.path.exists(dest):
         result["changed"] |= permissions.apply(dest, args, False).changed
@@ -118,6 +122,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _is_pattern(path: str) -> bool:
     return any(letter in path for letter in "*?[")
+
+
+def _is_folder(path: str) -> bool:
+    return os.path.isdir(path) and not os.path.islink(path)
 
 
 def _expanded(given: List[str]) -> List[str]:
@@ -156,13 +164,15 @@ def _members(paths: List[str], root: str, dest: str, patterns: List[str]) -> Lis
 
     def unwanted(path: str) -> bool:
         name = os.path.relpath(path, root)
-        return path == dest or any(fnmatch.fnmatch(name, pattern) for pattern in patterns)
+        same_name = os.path.basename(path) == os.path.basename(dest)
+        is_dest = same_name and os.path.realpath(path) == os.path.realpath(dest)
+        return is_dest or any(fnmatch.fnmatch(name, pattern) for pattern in patterns)
 
     def add(path: str) -> None:
         if unwanted(path):
             return
         out.append((path, os.path.relpath(path, root)))
-        if os.path.isdir(path) and not os.path.islink(path):
+        if _is_folder(path):
             add_content(path)
 
     def add_content(path: str) -> None:
@@ -208,9 +218,16 @@ def _replace(
     return not same
 
 
-def _remove(task: ModuleTask, paths: List[str]) -> None:
+def _remove(task: ModuleTask, paths: List[str], archived: Set[str]) -> None:
+    """Remove the archived paths. Keep folders that contain other files."""
     for path in () if task.check else paths:
+        if path not in archived or not os.path.lexists(path):
+            continue
         try:
+            if _is_folder(path):
+                _remove(task, [os.path.join(path, name) for name in os.listdir(path)], archived)
+                if os.listdir(path):
+                    continue
             safe_path.remove(path)
         except OSError as error:
             raise task.fail(f"archived, but cannot remove {path}: {error.strerror}") from None

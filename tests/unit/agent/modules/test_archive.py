@@ -46,7 +46,8 @@ def test_files_can_be_excluded_and_removed(call: Any, tree: Path) -> None:
     )
     with zipfile.ZipFile(dest) as archive:
         assert archive.namelist() == ["a"]
-    assert result["arcroot"] == f"{tree}/" and os.listdir(tree) == ["link"]  # noqa: PTH208
+    assert result["arcroot"] == f"{tree}/"
+    assert sorted(os.listdir(tree)) == ["link", "sub"]  # noqa: PTH208
     none = call("archive", path=f"{tree}/none*", dest=str(dest))
     assert none["failed"] and "there is nothing to archive" in none["msg"]
 
@@ -74,3 +75,17 @@ def test_assemble_joins_fragments(call: Any, tmp_path: Path) -> None:
     refused = call("assemble", validate="false %s", **args)
     assert refused["failed"] and dest.read_text().startswith("two")
     assert "regular expression" in call("assemble", regexp="(", **args)["msg"]
+
+
+def test_remove_keeps_excluded_files_and_the_archive(call: Any, tree: Path) -> None:
+    args = {"path": str(tree), "dest": f"{tree}/sub/../out.tgz", "exclusion_patterns": ["*.log"]}
+    assert call("archive", remove=True, **args)["changed"]
+    assert sorted(path.name for path in tree.rglob("*")) == ["b.log", "out.tgz", "sub"]
+    assert not call("archive", remove=True, **args)["changed"]
+    with tarfile.open(tree / "out.tgz") as archive:
+        assert "tree/a" in archive.getnames()
+
+
+def test_remove_deletes_a_completely_archived_folder(call: Any, tree: Path) -> None:
+    assert call("archive", path=str(tree), dest=f"{tree}.tgz", remove=True)["changed"]
+    assert not tree.exists()
