@@ -49,18 +49,16 @@ def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[s
             missing.append(request)
     if present and not task.check:
         _mark_manual(task, [request.name for request in present])
+    install = ["install", "--auto-remove"] if task.args["autoremove"] else ["install"]
     if task.args["state"] == "latest":
         newer = [
             request
             for request in requested
             if request in missing or (request in present and request.relation != "=")
         ]
-        return [["install", *(request.for_apt for request in newer)]] if newer else []
+        return [[*install, *(request.for_apt for request in newer)]] if newer else []
     _check_satisfiable(task, missing)
-    steps = [["install", *(request.for_apt for request in missing)]] if missing else []
-    if steps and task.args["autoremove"]:
-        steps[0].insert(1, "--auto-remove")
-    return steps
+    return [[*install, *(request.for_apt for request in missing)]] if missing else []
 
 
 def _is_provided(task: ModuleTask, packages: dpkg.Packages, request: dpkg.Request) -> bool:

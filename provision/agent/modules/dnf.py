@@ -263,7 +263,7 @@ def _options(task: ModuleTask, command: str) -> List[str]:
         "install_weak_deps": args["install_weak_deps"],
         "clean_requirements_on_remove": args["autoremove"],
         "sslverify": args["sslverify"],
-        "best": None if args["best"] is args["nobest"] is None else not args["nobest"],
+        "best": args["best"] if args["nobest"] is None else not args["nobest"],
         "destdir": args["download_dir"],
         "disable_excludes": {"all": "*"}.get(args["disable_excludes"], args["disable_excludes"]),
     }

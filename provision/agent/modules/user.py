@@ -6,7 +6,7 @@ import os
 import time
 from typing import Any, Dict, List, Optional, Tuple
 
-from provision.agent import accounts, files, safe_path
+from provision.agent import accounts, files, safe_path, selinux
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -50,7 +50,7 @@ SPEC = Spec(
             type="bool",
             default=False,
         ),
-        Param("seuser", "The SELinux user of this account."),
+        Param("seuser", "The SELinux user of a new account; no effect where SELinux is off."),
         Param("password", "The password's hash, as in /etc/shadow.", secret=True),
         Param(
             "update_password",
@@ -191,6 +191,8 @@ def _creation(task: ModuleTask) -> List[str]:
         options += ["-k", args["skeleton"]]
     if args["create_home"] and args["umask"]:
         options += ["-K", f"UMASK={args['umask']}"]
+    if args["seuser"] and os.path.exists(selinux.ENFORCE_FILE):
+        options += ["-Z", args["seuser"]]
     # useradd would fail to create a group with the user's name if it already exists.
     if not args["group"] and accounts.group_entry(args["name"]):
         options.append("-N")
