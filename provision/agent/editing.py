@@ -46,13 +46,14 @@ def lines_of(text: str) -> List[str]:
 
 
 def finish(
-    task: ModuleTask, before: Optional[str], after: Optional[str], msg: str
+    task: ModuleTask, before: Optional[str], after: Optional[str], msg: str, follow: bool = True
 ) -> Dict[str, Any]:
     """Write the edited text if it differs, then apply mode and owner.
 
     Parameters:
         before: the text that ``load`` returned.
         after: the new text, or None if there is nothing to write.
+        follow: write to the target of a link, instead of replacing the link.
     """
     args = task.args
     path = safe_path.resolve(args["path"])
@@ -63,12 +64,13 @@ def finish(
         name = args["path"] + " (content)"
         result["diff"] = [files.content_diff(name, old, new if changed else old)]
     if changed and new is not None and not task.check:
+        destination = path if follow or not os.path.islink(args["path"]) else args["path"]
         if before is None:
-            permissions.make_directories(task, os.path.dirname(path) or ".")
+            permissions.make_directories(task, os.path.dirname(destination) or ".")
         elif args["backup"]:
             result["backup_file"] = files.backup(path)
         change = permissions.present(path, args)
-        permissions.replace(path, new, args, files.validator(task, args.get("validate")))
+        permissions.replace(destination, new, args, files.validator(task, args.get("validate")))
     elif os.path.exists(path):
         change = permissions.apply(path, args, task.check)
     else:

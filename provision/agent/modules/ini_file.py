@@ -51,7 +51,12 @@ SPEC = Spec(
             default=True,
         ),
         Param("create", "Create the file if it is missing.", type="bool", default=True),
-        Param("follow", "Follow a link at path.", type="bool", default=False),
+        Param(
+            "follow",
+            "Edit the target of a link at path, instead of replacing the link.",
+            type="bool",
+            default=False,
+        ),
         files.BACKUP,
         *permissions.PARAMS,
         files.UNSAFE_WRITES,
@@ -82,7 +87,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     else:
         msg = _absent(task, document, section, values)
     after = document.text() if text or msg else before
-    result = editing.finish(task, before, after, msg)
+    result = editing.finish(task, before, after, msg, follow=args["follow"])
     return {**file_info.describe(args["path"]), **result, "msg": msg or "OK", "path": args["path"]}
 
 

@@ -94,3 +94,15 @@ def test_setting_an_option_changes_nothing_else(text: str, section: str | None) 
             else []
         )
     )
+
+
+@pytest.mark.parametrize("follow", [True, False])
+def test_a_link_is_replaced_unless_follow_is_set(call: Any, tmp_path: Path, follow: bool) -> None:
+    target, link = tmp_path / "target", tmp_path / "link"
+    target.write_text("x = 1\n")
+    target.chmod(0o640)
+    link.symlink_to(target)
+    assert call("ini_file", path=str(link), option="x", value="2", follow=follow)["changed"]
+    assert link.is_symlink() == follow and link.read_text() == "x = 2\n"
+    assert link.stat().st_mode & 0o777 == 0o640
+    assert target.read_text() == ("x = 2\n" if follow else "x = 1\n")
