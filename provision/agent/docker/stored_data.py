@@ -44,7 +44,7 @@ def params(kind: str) -> Tuple[Param, ...]:
         ),
         Param(
             "versions_to_keep",
-            "How many older versions to keep, besides those in use. -1 keeps all.",
+            "How many versions to keep, including the newest. -1 keeps all. Those in use stay.",
             type="int",
             default=5,
         ),
@@ -88,7 +88,7 @@ class _Stored:
         rolling = self._task.args["rolling_versions"]
         versions = self._versions() if rolling else self._exact()
         newest = versions[-1] if versions else None
-        if newest and not self._task.args["force"] and self._has_labels(newest, labels):
+        if newest and not self._task.args["force"] and self._is_current(newest, labels):
             return self._result(False, newest["ID"], newest["Spec"]["Name"])
         name = self._name
         if rolling:
@@ -106,7 +106,9 @@ class _Stored:
             self._forget(versions)
         return self._result(True, identity, name)
 
-    def _has_labels(self, stored: Dict[str, Any], labels: Dict[str, str]) -> bool:
+    def _is_current(self, stored: Dict[str, Any], labels: Dict[str, str]) -> bool:
+        if stored["Spec"].get("Templating") != self._extra.get("Templating"):
+            return False
         current = dict(stored["Spec"].get("Labels") or {})
         current.pop(VERSION_LABEL, None)
         if self._task.args["labels"] is None:

@@ -1,0 +1,23 @@
+"""Secrets and configs of a swarm."""
+
+from __future__ import annotations
+
+import hashlib
+
+import pytest
+
+from provision.agent.docker import stored_data
+from provision.agent.modules import docker_config
+from provision.agent.task import ModuleTask
+
+
+@pytest.mark.parametrize("before", [None, "golang"])
+@pytest.mark.parametrize("after", [None, "golang"])
+def test_another_template_driver_replaces_a_config(fake, monkeypatch, before, after):
+    spec = {"Name": "c_v1", "Labels": {"ansible_key": hashlib.sha224(b"x").hexdigest()}}
+    templating = {"Templating": {"Name": before}} if before else {}
+    fake.answers["GET", "/configs"] = (200, [{"ID": "1", "Spec": {**spec, **templating}}])
+    monkeypatch.setattr(stored_data, "require_manager", lambda engine: None)
+    args = {"name": "c", "data": "x", "rolling_versions": True, "docker_host": fake.host}
+    args = docker_config.SPEC.validate({**args, "template_driver": after})
+    assert docker_config.run(ModuleTask(args, True, False, b""))["changed"] == (before != after)
