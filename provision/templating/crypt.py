@@ -59,12 +59,7 @@ def hash_password(
     Raises:
         TemplateError: the kind, the salt or the number of rounds is not supported.
     """
-    kind = "bcrypt" if kind == "blowfish" else kind.removesuffix("_crypt")
-    if kind not in _KINDS:
-        raise TemplateError(
-            f"password hashes of kind '{kind}' are not supported",
-            hint=f"use one of {', '.join(_KINDS)}",
-        )
+    kind = _canonical(kind)
     limits = _KINDS[kind]
     if not salt:
         length = min(salt_size or limits.salt, limits.salt)
@@ -89,6 +84,21 @@ def hash_password(
     raw = _digest(password.encode(), salt.encode(), count, digest, size)
     written = "" if count == 5000 else f"rounds={count}$"  # 5000 is the default of crypt
     return f"${name}${written}{salt}${_encode(raw, size)}"
+
+
+def salt_length(kind: str) -> int:
+    """Return the length of a new salt. Raises TemplateError if the kind is not supported."""
+    return _KINDS[_canonical(kind)].salt
+
+
+def _canonical(kind: str) -> str:
+    kind = "bcrypt" if kind == "blowfish" else kind.removesuffix("_crypt")
+    if kind not in _KINDS:
+        raise TemplateError(
+            f"password hashes of kind '{kind}' are not supported",
+            hint=f"use one of {', '.join(_KINDS)}",
+        )
+    return kind
 
 
 def _bcrypt(password: str, salt: str, rounds: int, ident: str) -> str:

@@ -51,8 +51,10 @@ def with_header(text: str, options: Mapping[str, Any]) -> str:
         pairs.append("trim_blocks: False")
     if options["lstrip_blocks"]:
         pairs.append("lstrip_blocks: True")
-    if not pairs or text.startswith(_PREFIX):
+    if not pairs:
         return text
+    if text.startswith(_PREFIX):
+        return f"{_PREFIX} {', '.join(pairs)},{text.removeprefix(_PREFIX)}"
     return f"{_PREFIX} {', '.join(pairs)}\n{text}"
 
 

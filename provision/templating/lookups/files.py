@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from provision.errors import Location, TemplateError, did_you_mean
 from provision.located import LocatedStr
+from provision.templating.filters.basics import to_bool
 from provision.templating.filters.lists import flatten
 from provision.templating.lazy import finalize
 from provision.templating.lookups.base import Lookup, Request
@@ -238,6 +239,8 @@ def _words(term: str, defaults: dict[str, Any]) -> tuple[list[str], dict[str, An
         elif name in defaults:
             quoted = len(value) > 1 and value[0] in "'\"" and value[0] == value[-1]
             options[name] = value[1:-1] if quoted else value
+            if isinstance(defaults[name], bool):
+                options[name] = to_bool(options[name])
         else:
             raise TemplateError(
                 f"'{name}' is not a valid option", hint=did_you_mean(name, defaults)

@@ -6,15 +6,18 @@ import os
 import secrets
 import string
 import tempfile
+import threading
 from pathlib import Path
 from typing import Any
 
 from provision.errors import TemplateError, did_you_mean
-from provision.templating.crypt import hash_password
+from provision.templating.crypt import hash_password, salt_length
 from provision.templating.lookups.base import Lookup, Request
 
 _DEFAULT_CHARS = ("ascii_letters", "digits", ".,:-_")
 _OPTIONS = {"length": 20, "chars": _DEFAULT_CHARS, "encrypt": None, "seed": None, "ident": None}
+# Hosts run in threads, and all of them must get the password that the first one stores.
+_FILES_LOCK = threading.Lock()
 
 
 def password(request: Request) -> list[Any]:
@@ -46,28 +49,36 @@ def _parse(term: str) -> tuple[str, dict[str, Any]]:
 
 def _password(path: Path, options: dict[str, Any]) -> str:
     keep = str(path) != os.devnull
-    text, salt = _stored(path) if keep else (None, None)
-    if text is None:
-        text = _random(int(options["length"]), _alphabet(options["chars"]), options["seed"])
-        fresh = True
-    else:
-        fresh = False
     encrypt = options["encrypt"]
-    if encrypt and salt is None:
-        salt = _random(16, string.ascii_letters + string.digits, None)
-        fresh = True
-    if keep and fresh:
-        _store(path, f"{text} salt={salt}" if salt else text)
-    return hash_password(text, str(encrypt), salt) if encrypt else text
+    with _FILES_LOCK:
+        stored = _stored(path) if keep else (None, None, None)
+        text, salt, ident = stored
+        if text is None:
+            text = _random(int(options["length"]), _alphabet(options["chars"]), options["seed"])
+        if encrypt and salt is None:
+            salt = _random(salt_length(str(encrypt)), string.ascii_letters + string.digits, None)
+        if encrypt and options["ident"]:
+            if ident not in (None, str(options["ident"])):
+                raise TemplateError(
+                    f"the password in {path} has the ident {ident}, not {options['ident']}",
+                    hint="remove the option ident, or change it in the file",
+                )
+            ident = str(options["ident"])
+        if keep and (text, salt, ident) != stored:
+            content = f"{text} salt={salt}" if salt else text
+            _store(path, f"{content} ident={ident}" if ident else content)
+    return hash_password(text, str(encrypt), salt, ident=ident) if encrypt else text
 
 
-def _stored(path: Path) -> tuple[str | None, str | None]:
+def _stored(path: Path) -> tuple[str | None, str | None, str | None]:
+    """Return the password, the salt and the ident in a file."""
     try:
         content = path.read_text(encoding="utf-8").rstrip()
     except FileNotFoundError:
-        return None, None
-    text, separator, salt = content.rpartition(" salt=")
-    return (text, salt) if separator else (content, None)
+        return None, None, None
+    text, separator, settings = content.rpartition(" salt=")
+    salt, _, ident = settings.partition(" ident=")
+    return (text, salt, ident or None) if separator else (content, None, None)
 
 
 def _store(path: Path, content: str) -> None:

@@ -1,0 +1,49 @@
+"""The options of the lookups password, template and ini."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from provision.errors import TemplateError
+from provision.located import trust
+from provision.templating import Templar
+
+
+def lookup(name: str, term: object, options: str = "") -> Any:
+    return render(f"{{{{ lookup('{name}', '{term}', {options}) }}}}")
+
+
+def render(text: str) -> Any:
+    templar = Templar()
+    return templar.render(trust(text), templar.scope({}))
+
+
+@pytest.mark.parametrize(("kind", "prefix"), [("md5_crypt", "$1$"), ("bcrypt", "$2a$")])
+def test_a_password_keeps_its_salt_and_ident(tmp_path: Path, kind: str, prefix: str) -> None:
+    hashed = lookup("password", f"{tmp_path}/p encrypt={kind} ident=2a")
+    assert hashed.startswith(prefix)
+    assert lookup("password", f"{tmp_path}/p encrypt={kind}") == hashed
+    with pytest.raises(TemplateError, match="has the ident 2a, not 2y"):
+        lookup("password", f"{tmp_path}/p encrypt={kind} ident=2y")
+
+
+def test_parallel_hosts_get_the_same_new_password(tmp_path: Path) -> None:
+    # A long password takes long enough for the threads to overlap.
+    with ThreadPoolExecutor(4) as pool:
+        passwords = set(pool.map(lookup, ["password"] * 4, [f"{tmp_path}/p length=20000"] * 4))
+    assert len(passwords) == 1
+
+
+def test_a_header_overrides_only_its_own_options(tmp_path: Path) -> None:
+    (tmp_path / "t").write_text("#jinja2: variable_end_string: '>>'\na<< 1 >>")
+    options = "variable_start_string='<<', variable_end_string=']]'"
+    assert lookup("template", tmp_path / "t", options) == "a1"
+
+
+def test_ini_converts_booleans_in_a_term(tmp_path: Path) -> None:
+    (tmp_path / "i").write_text("[global]\na = x\nab = y\n")
+    assert lookup("ini", f"a file={tmp_path}/i re=false") == "x"
