@@ -23,6 +23,7 @@ class Free(Strategy):
         self._running: dict[Future[Outcome], tuple[str, Step]] = {}
         self._throttled: list[str] = []
         self._started_tasks: set[int] = set()
+        self._confirmed_tasks: dict[int, bool] = {}
 
     def run_batch(self) -> None:
         for host in self.play.reachable():
@@ -40,11 +41,22 @@ class Free(Strategy):
                 if not self.play.ended:
                     self._start_next(host)
 
+    def _next_confirmed(self, host: str) -> Step | None:
+        """Return the host's next task that the user accepts. ``--step`` asks once per task."""
+        cursor = self.play.cursors[host]
+        while (step := cursor.peek()) is not None:
+            if step.task.id not in self._confirmed_tasks:
+                self._confirmed_tasks[step.task.id] = self.is_confirmed(step, host)
+            if self._confirmed_tasks[step.task.id]:
+                break
+            cursor.advance()
+        return step
+
     def _start_next(self, host: str) -> None:
         """Start a host's next task, unless ``throttle`` makes it wait."""
         if host in self.run.unreachable:
             return
-        step = self.play.cursors[host].peek()
+        step = self._next_confirmed(host)
         if step is None:
             self.remove_if_failed(host)
             return

@@ -101,7 +101,9 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
         return False
     if task.register is None:
         return True
-    names = names_used(task.args, task.settings.when)
+    settings = task.settings
+    values = [task.args, settings.environment, settings.module_defaults, settings.become_user]
+    names = names_used(values, settings.when)
     if names is None or task.register in names:
         return False
     indirect = [scope.uses(name) for name in names]

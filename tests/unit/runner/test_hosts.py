@@ -277,3 +277,17 @@ def test_a_limit_that_excludes_all_hosts_fails(project: Project) -> None:
 def test_each_batch_is_published_with_its_hosts(project: Project) -> None:
     play = "- hosts: all\n  serial: 2\n  gather_facts: false\n  tasks:\n    - debug:\n"
     assert [event.hosts for event in project.play(play).of(PlayStarted)] == [["a", "b"], ["c"]]
+
+
+def test_the_free_strategy_asks_once_per_task_with_step(project: Project) -> None:
+    answers = ["n", "y"]
+    recorded = project.play(
+        """
+        - hosts: web
+          gather_facts: false
+          strategy: free
+          tasks: [debug: {msg: declined}, debug: {msg: confirmed}]
+        """,
+        step=lambda title: answers.pop(0),
+    )
+    assert recorded.messages("a") == recorded.messages("b") == ["confirmed"]

@@ -248,3 +248,20 @@ def test_tasks_wait_for_results_in_conditions_of_variables(project: Project) -> 
     """)
     assert run.exit_code == 0
     assert not (project.folder / "new2").exists()
+
+
+@pytest.mark.parametrize(
+    "keyword", ["environment: {X: %s}", "module_defaults: {shell: {stdin: %s}}"]
+)
+def test_keywords_of_a_loop_see_the_previous_result(project: Project, keyword: str) -> None:
+    keyword %= "'{{ previous.stdout | default(0) }}'"
+    recorded = project.tasks(
+        f"""
+        - shell: test -n "$X" || read X; echo $((X + 1))
+          loop: [1, 2]
+          register: previous
+          {keyword}
+        """,
+        hosts="a",
+    )
+    assert [item["stdout"] for item in recorded.results("a")[0]["results"]] == ["1", "2"]
