@@ -119,3 +119,10 @@ def test_phases_that_run_at_the_same_time_do_not_hide_each_other() -> None:
     styles = Page(page(record)).attributes["style"]
     assert "--s:0.000;--d:5.000" in styles
     assert "--s:0.000;--d:5.000;--r:1" in styles
+
+
+def test_skipped_checks_do_not_count_as_passed() -> None:
+    record = CommandRecord("provision verify")
+    for outcome in ("passed", "skipped"):
+        record.checks.append(CheckRecord("consul", "leader", "", outcome, ""))
+    assert "1 check passed, 1 skipped" in Page(page(record)).text
