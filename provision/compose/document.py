@@ -21,6 +21,7 @@ _IDENTITY_KEYS = {
     "secrets": ("source",),
     "configs": ("source",),
 }
+_PORT_DEFAULTS = {"protocol": "tcp", "mode": "ingress"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,4 +117,9 @@ def _merge_lists(name: str, earlier: list[Any], later: list[Any]) -> LocatedList
 def _are_same(keys: tuple[str, ...], entry: Any, other: Any) -> bool:
     if not isinstance(entry, dict) or not isinstance(other, dict):
         return False
-    return all(entry.get(key) == other.get(key) for key in keys)
+    return _identity(keys, entry) == _identity(keys, other)
+
+
+def _identity(keys: tuple[str, ...], entry: dict[str, Any]) -> list[str]:
+    """Return the values of the keys as text, because a port can be written as 80 or "80"."""
+    return [str(entry.get(key) or _PORT_DEFAULTS.get(key, "")) for key in keys]

@@ -322,3 +322,11 @@ def test_ignored_keys_have_warnings_with_a_location():
         "c1.yml:6:18",
     ]
     assert "deploy.restart_policy" in stack.warnings[0]
+
+
+def test_short_and_long_forms_of_a_port_are_merged():
+    (spec,) = load(
+        "services: {web: {image: i, ports: ['8080:80']}}",
+        "services: {web: {ports: [{target: 80, published: '8080'}]}}",
+    ).services
+    assert len(spec["EndpointSpec"]["Ports"]) == 1
