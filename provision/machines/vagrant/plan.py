@@ -40,10 +40,9 @@ def first_shape(cluster: ClusterSpec, options: Options, say: Progress) -> dict[s
         if virtualization == "auto":
             virtualization = "kvm" if works else "qemu"
         if virtualization == "qemu":
-            say(
-                "",
-                "warning: machines are emulated and slow, because VT-x and AMD-V are not available",
-            )
+            chosen = options.virtualization == "qemu"
+            cause = "virtualization=qemu is set" if chosen else "VT-x and AMD-V are not available"
+            say("", f"warning: machines are emulated and slow, because {cause}")
         elif not works:
             say("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
         shape["libvirt"] = {
