@@ -8,11 +8,11 @@
   when: probe_image_found.images | length == 0
   block:
     - name: Check whether static busybox is installed
-      ansible.builtin.stat:
-        path: /bin/busybox
-        get_checksum: false
-        get_attributes: false
-        get_mime: false
+      # Only a static program runs in a root folder without libraries.
+      ansible.builtin.command: chroot /bin /busybox true
+      changed_when: false
+      failed_when: false
+      check_mode: false
       register: probe_busybox
 
     - name: Install static busybox
@@ -21,7 +21,7 @@
         install_recommends: false
         update_cache: true
         cache_valid_time: 3600
-      when: not probe_busybox.stat.exists
+      when: probe_busybox.rc != 0
 
     - name: Import the probe image
       ansible.builtin.shell:
