@@ -49,7 +49,7 @@
         that: swarm_status.node | length == 0 or swarm_status.node in swarm_members.nodes | map(attribute='ID')
         fail_msg: >-
           {{ inventory_hostname }} is in a swarm, but not in {{ swarm_clusters | first }}, which {{ swarm_manager }} manages.
-          Nothing was changed. Run `docker swarm leave` on it to let it join.
+          Run `docker swarm leave` on it to let it join.
         quiet: true
       any_errors_fatal: true
 

@@ -1,25 +1,25 @@
 ---
-# Each check concerns one node, but all nodes stop if one of them fails: nothing is changed then.
+# Each check concerns one node, but all nodes stop if one of them fails.
 - name: Check that swarm mode is possible
   ansible.builtin.assert:
     that: docker_cluster_store | default('') | length == 0
     fail_msg: >-
-      docker_cluster_store excludes swarm mode. Nothing was changed. Remove it from the inventory and run install.yml first.
+      docker_cluster_store excludes swarm mode. Remove it from the inventory and run install.yml first.
     quiet: true
 
 - name: Check that Docker answers
   ansible.builtin.assert:
     that: ansible_check_mode or swarm_status.state != 'stopped'
     fail_msg: >-
-      Docker does not answer: {{ swarm_status.error }}. `journalctl -u docker` on {{ inventory_hostname }} shows
-      more. `provision node replace {{ inventory_hostname }}` creates the node again.
+      Docker does not answer: {{ swarm_status.error }}. Run `journalctl -u docker` on {{ inventory_hostname }} to see
+      why, or `provision node replace {{ inventory_hostname }}` to create the node again.
     quiet: true
 
 - name: Check that the manager is unlocked
   ansible.builtin.assert:
     that: swarm_status.state != 'locked'
     fail_msg: >-
-      {{ inventory_hostname }} is locked. Nothing was changed. Unlock it with `provision swarm unlock` or
+      {{ inventory_hostname }} is locked. Unlock it with `provision swarm unlock` or
       `docker swarm unlock`.
     quiet: true
 
@@ -28,8 +28,8 @@
     that: swarm_status.state in ['active', 'inactive', 'stopped'] and (ansible_check_mode or swarm_status.error | length == 0)
     fail_msg: >-
       {{ inventory_hostname }} cannot take part in the swarm (state {{ swarm_status.state }}): {{ swarm_status.error }}
-      Nothing was changed. If it was given up after a loss of quorum, `provision recover manager {{ inventory_hostname }}`
-      lets it leave. Otherwise `provision node replace {{ inventory_hostname }}` creates it again.
+      If it was discarded after a loss of quorum, run `provision recover manager {{ inventory_hostname }}`
+      to make it leave. Otherwise run `provision node replace {{ inventory_hostname }}` to create it again.
     quiet: true
 
 - name: Check that all nodes are in the same swarm
@@ -37,7 +37,7 @@
     that: swarm_clusters | length <= 1
     fail_msg: >-
       The nodes are in different swarms: {{ swarm_statuses | selectattr('cluster') | items2dict('host', 'cluster') | to_json }}.
-      Nothing was changed. Run `docker swarm leave` on the nodes that should not be in theirs.
+      Run `docker swarm leave` on the nodes that are in the wrong swarm.
     quiet: true
   run_once: true
 
@@ -45,7 +45,7 @@
   ansible.builtin.assert:
     that: swarm_clusters | length > 0 or swarm_status.node | length == 0
     fail_msg: >-
-      {{ inventory_hostname }} is in a swarm none of whose managers is in this inventory. Nothing was changed.
+      {{ inventory_hostname }} is in a swarm that has no manager in this inventory.
       Run `docker swarm leave` on it if it should not be in that swarm.
     quiet: true
 
@@ -53,7 +53,7 @@
   ansible.builtin.assert:
     that: swarm_clusters | length > 0 or groups['swarm_managers'] | difference(ansible_play_hosts) | length == 0
     fail_msg: >-
-      No reached node is in a swarm, but {{ groups['swarm_managers'] | difference(ansible_play_hosts) | join(', ') }}
-      was not reached and may be in one. Nothing was changed.
+      No reachable node is in a swarm, but {{ groups['swarm_managers'] | difference(ansible_play_hosts) | join(', ') }}
+      is unreachable and may be in one. Make all managers reachable, then run the same command again.
     quiet: true
   run_once: true
