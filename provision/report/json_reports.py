@@ -3,17 +3,21 @@
 With ``--json`` every object has ``event`` (the name of a class in
 ``provision.runner.events``), ``at`` (seconds since the epoch) and the fields of that class:
 
-- ``PlaybookStarted``: path
+- ``PlaybookStarted``: path, plays
 - ``PlayStarted``: name, hosts, location
 - ``NoHosts``: play, pattern
 - ``TaskStarted``: task_id, path, module, handler, location, hosts, no_log
-- ``ItemFinished``: task_id, host, label, status, result
+- ``ItemFinished``: task_id, host, label, status, result, delegate
+- ``Included``: task_id, source, hosts, label
+- ``MetaFinished``: host, message, path, handler, location, skipped
 - ``Retrying``: task_id, host, attempts, retries, result
+- ``Polled``: task_id, host, job
 - ``Output``: task_id, host, text
 - ``HostFinished``: task_id, host, status, result, ignored, rescued, delegate,
-  notify, duration
+  notify, duration, on_node
 - ``Warned``: message, location, deprecation
 - ``Traced``: message
+- ``PluginOutput``: text, style, error
 - ``RunFinished``: recap, duration, exit_code, stats
 
 ``status`` is ok, changed, skipped, failed or unreachable. A ``location`` is

@@ -51,7 +51,7 @@ SPEC = Spec(
         Param("mode", "The permissions, octal or symbolic.", type="raw"),
         Param(
             "exact_mode",
-            "Whether permissions have to be equal to mode, or may include more.",
+            "Require permissions equal to mode. If false, any one of its permissions is enough.",
             type="bool",
             default=True,
         ),

@@ -114,7 +114,7 @@ ACTION = Action(
             ),
             Param(
                 "hash_behaviour",
-                "Whether dictionaries that several files define are replaced or merged.",
+                "Whether to replace or merge dictionaries that were defined before this task.",
                 choices=("replace", "merge"),
             ),
         ),
