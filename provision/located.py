@@ -140,7 +140,7 @@ class _BoundedLoader(_Base):  # type: ignore[misc]
         """
         key = id(node)
         if key in parents:
-            raise DataError("a recursive alias: this contains itself", at=self.place(node))
+            raise DataError("this recursive alias contains itself", at=self.place(node))
         if key in sizes:
             return sizes[key]
         if isinstance(node, yaml.ScalarNode):
@@ -355,13 +355,13 @@ def _yaml_hint(text: str, at: Location) -> str | None:
     lines = text.splitlines()
     line = lines[at.line - 1] if 0 < at.line <= len(lines) else ""
     if "\t" in line:
-        return "YAML is indented with spaces; this line has a tab"
+        return "indent with spaces; this line has a tab"
     if at.column and re.fullmatch(r"[ -]*[\w.]+", line[: at.column - 1]):
-        return "keys that belong together begin in the same column"
+        return "indent all keys of a mapping to the same column"
     if at.column and re.match(r"\s", line[at.column :]) and line[at.column - 1] == ":":
         return "text with a colon and a space in it needs quotes"
     if re.search(r""":\s+(".*"|'.*')\s+\S""", line):
-        return "a value that begins with a quote ends with it: put quotes around all of it"
+        return "put quotes around the whole value, because it begins with a quote"
     if "{{" in line and ': "' not in line and ": '" not in line:
         return 'a value that starts with {{ needs quotes: key: "{{ variable }}"'
     return None

@@ -39,7 +39,7 @@ def pages(root: Path) -> dict[Path, str]:
 
 def _keywords() -> Iterator[str]:
     yield from ("# Keywords", "", _NOTE)
-    yield "Where each keyword of a playbook may stand, and what it does.\n"
+    yield "This page lists the playbook keywords and where you can use them.\n"
     yield from _table(
         ("keyword", *_LEVELS, ""),
         (

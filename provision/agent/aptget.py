@@ -128,7 +128,7 @@ def _hint(text: str) -> str:
             "and check the name and the repositories"
         )
     if re.search(r"Version '.*' for '.*' was not found", text):
-        return "apt-cache policy NAME on the node lists the versions there are"
+        return "run `apt-cache policy NAME` on the node to list the available versions"
     if re.search(r"404 +Not Found|Failed to fetch", text):
         return "the package lists may be out of date: set update_cache=true; or the mirror is down"
     if re.search(_LOCK_ERROR, text):

@@ -102,7 +102,7 @@ def packages(path: str = STATUS) -> Packages:
             text = file.read()
     except OSError as error:
         raise ModuleFailed(
-            f"cannot read {path}: {error.strerror}; is this a Debian or Ubuntu?"
+            f"cannot read {path}: {error.strerror}; this module needs Debian or Ubuntu"
         ) from None
     recorded = Packages(
         Package(
@@ -157,7 +157,7 @@ def parse_request(text: str) -> Request:
     match = re.match(r"^([^\s=<>]+?)\s*(?:(>=|=)\s*([^\s]+))?$", text.strip())
     if not match:
         raise ModuleFailed(
-            f"'{text}' names no package: write name, name=version, name=1.2* or name>=version"
+            f"'{text}' is not a package name: write name, name=version, name=1.2* or name>=version"
         )
     return Request(match.group(1), match.group(2) or "", match.group(3) or "")
 

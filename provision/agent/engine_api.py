@@ -246,7 +246,7 @@ class Engine:
             )
         else:
             why = "see: journalctl -u docker"
-        return ModuleFailed(f"cannot talk to the Docker Engine at {self.host}: {error}; {why}")
+        return ModuleFailed(f"cannot connect to the Docker Engine at {self.host}: {error}; {why}")
 
 
 def segment(name: str) -> str:

@@ -38,7 +38,7 @@ SPEC = Spec(
     ),
     returns=(
         ("rc", "its exit status"),
-        ("module_stdout", "what it printed"),
+        ("module_stdout", "its output"),
         ("module_stderr", "its errors"),
         ("need_content", "the files are not on this node: call again with them"),
     ),

@@ -205,7 +205,7 @@ class Repository:
         completed = self.git(word, "--raw", revision, must_succeed=False)
         if completed.rc != 0:
             raise self.task.fail(
-                f"the signature of {revision} in {self.dest} is not good: "
+                f"the signature of {revision} in {self.dest} is not valid: "
                 f"{completed.stderr.strip()}"
             )
         allowed = [

@@ -34,7 +34,7 @@ def read(response: Response) -> bytes:
         with response.stream as stream:
             return stream.read()
     except (OSError, HTTPException) as error:
-        raise HttpError(f"the answer was cut short: {error}") from None
+        raise HttpError(f"the answer was truncated: {error}") from None
 
 
 def download(task: ModuleTask, request: Request, path: str) -> Response:
@@ -70,7 +70,7 @@ def download(task: ModuleTask, request: Request, path: str) -> Response:
     counted = length.isdigit() and not response.unpacked and request.method != "HEAD"
     if counted and int(length) != written:
         raise ModuleFailed(
-            f"{without_password(request.url)} was cut short: {written} of {length} bytes"
+            f"{without_password(request.url)} was truncated: {written} of {length} bytes"
         )
     return response
 

@@ -137,7 +137,7 @@ SPEC = Spec(
         Param("function", "Its name in this module.", required=True, choices=tuple(PROBES)),
         Param("arguments", "Its arguments.", type="list", required=True),
     ),
-    returns=(("answer", "what the function returns"),),
+    returns=(("answer", "the function's return value"),),
 )
 
 

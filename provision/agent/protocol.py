@@ -39,7 +39,7 @@ OPEN_FILES = "PROVISION_OPEN_FILES"
 def date_as_text(value: Any) -> str:
     """Encode a date for ``json.dumps``, since YAML turns text such as 2020-01-02 into dates."""
     if not hasattr(value, "isoformat"):
-        raise TypeError("{} is no JSON type".format(type(value).__name__))
+        raise TypeError("{} is not a JSON type".format(type(value).__name__))
     return str(value.isoformat())
 
 
@@ -75,7 +75,7 @@ def decode(read_exactly: Callable[[int], bytes]) -> Tuple[Dict[str, Any], bytes]
     """
     message, size = decode_head(read_exactly)
     if size > MAX_REPLY_BLOB:
-        raise FrameError(f"content of {size} bytes is announced")
+        raise FrameError(f"the announced content of {size} bytes is too large")
     return message, read_exactly(size) if size else b""
 
 
@@ -83,7 +83,7 @@ def decode_head(read_exactly: Callable[[int], bytes]) -> Tuple[Dict[str, Any], i
     """Return the next frame's message and the size of its blob. Raises the same as ``decode``."""
     body_length, blob_length = HEADER.unpack(read_exactly(HEADER.size))
     if body_length > MAX_MESSAGE:
-        raise FrameError(f"a message of {body_length} bytes is announced")
+        raise FrameError(f"the announced message of {body_length} bytes is too large")
     body = read_exactly(body_length)
     try:
         message = json.loads(body.decode("ascii"))

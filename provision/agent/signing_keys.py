@@ -45,7 +45,7 @@ def key_file(task: ModuleTask, source: str) -> Iterator[Tuple[str, Keys]]:
         keys = read(task, path)
         if not keys.ids:
             raise task.fail(
-                f"{http_request.without_password(source)[:200]} is no OpenPGP public key"
+                f"{http_request.without_password(source)[:200]} is not an OpenPGP public key"
             )
         yield path, keys
 

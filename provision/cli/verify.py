@@ -58,7 +58,7 @@ def command(
 
     common = settings(ctx)
     with open_output(ctx) as output:
-        report = _AreaReport(output, common.addressed)
+        report = _AreaReport(output, common.with_cluster)
         verdict = verify(
             common.workspace,
             common.cluster,

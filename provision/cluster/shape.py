@@ -91,7 +91,7 @@ class Shape:
             )
         if self.memory < MIN_MEMORY:
             raise UsageError(
-                f"{self.memory} MiB of memory per node are too little for Docker and Consul",
+                f"{self.memory} MiB of memory per node is not enough for Docker and Consul",
                 hint=f"set memory to at least {MIN_MEMORY}",
             )
         if self.disk is not None and self.disk < 1:

@@ -92,7 +92,7 @@ class _Reader:
     def _read_host(self, line: str, at: Location) -> None:
         if line == "---":
             raise InventoryError(
-                "this file looks like YAML, but its name says INI",
+                "this file looks like YAML, but is read as INI because of its name",
                 at=at,
                 hint="rename it to end in .yml",
             )

@@ -154,7 +154,7 @@ def _walk(folder: Path) -> Iterator[Path]:
 def type_name(value: Any) -> str:
     """Return the name of a value's type in YAML, for error messages."""
     if value is None:
-        return "empty value"
+        return "null value"
     for type_, name in ((bool, "boolean"), (str, "string"), (dict, "mapping"), (list, "list")):
         if isinstance(value, type_):
             return name

@@ -129,7 +129,7 @@ def resources(engine: Engine) -> Check:
         return Check(
             "resources",
             "warn",
-            f"{finding}: little for three nodes",
+            f"{finding}: may not be enough for three nodes",
             "run `provision up --memory 768`",
         )
     return Check("resources", "ok", finding)

@@ -84,7 +84,8 @@ class StaticDriver:
             if stored and key not in stored.host_keys and not _expects_key(spec):
                 raise MachineError(
                     f"{server.address}:{server.port} has the host key {fingerprint(key)}, "
-                    f"but {stored.address} had {fingerprint(stored.host_keys[0])}: another server",
+                    f"but {stored.address} had {fingerprint(stored.host_keys[0])}, "
+                    "so it is another server",
                     host=spec.name,
                     hint="use --fingerprint with its new key, if you replaced the server",
                 )
@@ -171,7 +172,7 @@ class StaticDriver:
         if expected and expected.removeprefix("SHA256:") != actual.removeprefix("SHA256:"):
             raise MachineError(
                 f"{server.address}:{server.port} has the host key {actual}, not {expected}: it is "
-                "another server, or somebody intercepts the connection",
+                "another server, or somebody is intercepting the connection",
                 host=spec.name,
                 hint="check the server's address and fingerprint; nothing was sent to it",
             )

@@ -25,7 +25,7 @@ def prepare(path: Path) -> None:
         )
     if not os.access(path.parent, os.W_OK):
         raise ProvisionError(
-            f"cannot write the report {path}: you may not write to its folder",
+            f"cannot write the report {path}: its folder is not writable",
             hint="choose a folder that you can write to",
         )
 

@@ -180,6 +180,6 @@ def skipped_in_check_mode(spec: Spec) -> Result:
     result.update(
         changed=False,
         skipped=True,
-        msg=f"{spec.name} cannot say what it would change, so it is skipped in check mode",
+        msg=f"{spec.name} cannot predict its changes, so it is skipped in check mode",
     )
     return result

@@ -51,7 +51,7 @@ def describe(
     if isinstance(error, RecursionError):
         return TemplateError("this template includes or calls itself endlessly", at=at)
     if isinstance(error, SecurityError):
-        return TemplateError(f"templates must not do this: {error}", at=at)
+        return TemplateError(f"this operation is not allowed in templates: {error}", at=at)
     return TemplateError(
         f"Error rendering template: {_reason(error)}, in {_quote_shortened(source)}", at=at
     )

@@ -138,9 +138,9 @@ def _finalize(value: Any, above: tuple[int, ...], undefined: Callable[[Undefined
     if isinstance(value, Undefined):
         return undefined(value)
     if isinstance(value, jinja2.Undefined):
-        raise UndefinedUse("an 'if' without 'else' gives nothing here", None, missing)
+        raise UndefinedUse("an 'if' without 'else' has no value here", None, missing)
     if callable(value):
-        raise TemplateError("this gives a function", hint="call it: add ()")
+        raise TemplateError("the expression returns a function", hint="add () to call it")
     if isinstance(value, Mapping):
         if id(value) in above:
             return OMIT

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from paramiko.transport import Transport
 
 PASSPHRASE_MISSING = "needs a passphrase"
-PASSPHRASE_WRONG = "needs a passphrase, and the password is not it"
+PASSPHRASE_WRONG = "needs a passphrase, and the password does not decrypt it"
 
 
 def authenticate(transport: Transport, hop: Hop, host: str) -> None:
@@ -62,7 +62,7 @@ def authenticate(transport: Transport, hop: Hop, host: str) -> None:
 def _raise_if_timeout(error: AuthenticationException) -> None:
     """Raise TimeoutError for a server that did not answer. Paramiko reports it as a refusal."""
     if "timeout" in str(error).lower():
-        raise TimeoutError("the server does not answer the login") from None
+        raise TimeoutError("the server does not answer the login request") from None
 
 
 def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
@@ -100,7 +100,7 @@ def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
             continue
         except (ValueError, SSHException, UnknownKeyType, UnsupportedAlgorithm):
             if passphrase is None:
-                return None, "is not a private key that can be read"
+                return None, "is not a readable private key"
     return None, PASSPHRASE_WRONG if password else PASSPHRASE_MISSING
 
 
@@ -110,7 +110,7 @@ def _refused(hop: Hop, host: str, tried: list[str], accepted: list[str]) -> Unre
     return Unreachable(
         f"{hop.where}: permission denied. Tried {offered}.{wants}",
         host=host,
-        hint=f"check the user name, {_let_in(hop)}, or give ansible_ssh_private_key_file; a key "
+        hint=f"check the user name, {_let_in(hop)}, or set ansible_ssh_private_key_file; a key "
         "with a passphrase goes into ssh-agent (ssh-add)",
     )
 

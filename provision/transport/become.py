@@ -27,7 +27,7 @@ _REFUSALS = (
     (
         r"a (?:terminal|password) is required|no password was provided",
         "sudo asks for a password and none was given",
-        "give ansible_become_password or --ask-become-pass, or a NOPASSWD rule on the node",
+        "set ansible_become_password, use --ask-become-pass, or add a NOPASSWD rule on the node",
     ),
     (
         r"must have a tty",

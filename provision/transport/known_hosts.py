@@ -150,8 +150,8 @@ def check_host_key(hop: Hop, shown: PKey, host: str) -> None:
     raise Unreachable(
         f"{hop.where}: THE HOST KEY HAS CHANGED. {old.file}:{old.line} pins {old.kind} "
         f"{fingerprint(old.blob)}; the host now shows {kind} {fingerprint(blob)}. Either the "
-        "machine was reinstalled or replaced, or somebody intercepts the connection. No password "
-        "or other data was sent",
+        "machine was reinstalled or replaced, or somebody is intercepting the connection. "
+        "No password or other data was sent",
         host=host,
         hint=f"if you know why it changed, compare the fingerprint with the host's own ({look} "
         "there, on its console); if they agree, replace the old key:\n"

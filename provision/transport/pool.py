@@ -47,7 +47,7 @@ class Shelf(Generic[T]):
     def get(self, key: Hashable, open_: Callable[[], T]) -> T:
         with self._lock:
             if self._closed:
-                raise Unreachable("the run is over: no more sessions are opened")
+                raise Unreachable("cannot open a session, because the run is over")
             future = self._items.get(key)
             if future is not None and future.done() and not future.result().alive:
                 future = None
@@ -100,7 +100,7 @@ class _Gate:
         """Wait for permission. Raises Unreachable if it is denied."""
         self._decided.wait()
         if self._refused:
-            raise Unreachable("the run has ended before it began")
+            raise Unreachable("the run was canceled before its first task")
 
 
 class SessionPool:
@@ -202,7 +202,7 @@ def _connect(target: Target) -> Connection:
     if target.connection != "ssh":
         raise UsageError(
             f"the connection '{target.connection}' is not supported",
-            hint="supported: ssh, local",
+            hint="use ssh or local",
             host=target.name,
         )
     from provision.transport.ssh import SshConnection

@@ -148,7 +148,7 @@ def _read_config(target: Target) -> SSHConfig:
     try:
         return SSHConfig.from_text("\n".join([*target.ssh_options, *_lines(path, 0)]))
     except (ConfigParseError, ValueError) as error:
-        raise UsageError(f"cannot understand it: {error}", at=Location(str(path))) from None
+        raise UsageError(f"cannot parse this file: {error}", at=Location(str(path))) from None
 
 
 def _lines(path: Path, depth: int) -> list[str]:

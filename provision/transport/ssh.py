@@ -221,7 +221,7 @@ class SshConnection:
             reason = f"no SSH session within {self._target.connect_timeout:g} s: {text}"
             hint = "the host may be starting or overloaded; raise the timeout (-T) if it is slow"
         elif "banner" in text or "protocol version" in text:
-            reason = "something answers there, but not SSH"
+            reason = "the service on this port is not SSH"
             hint = "check the port; a machine that is just starting closes connections too"
         elif "Incompatible" in text:
             reason = f"no common algorithm with its SSH server: {text}"
@@ -280,7 +280,7 @@ def _no_connection(hop: Hop, error: OSError, target: Target) -> Unreachable:
         hint = "check the spelling, or set ansible_host to an address"
     elif isinstance(error, TimeoutError):
         reason = f"no answer within {target.connect_timeout:g} s"
-        hint = "is the machine running, and is the port open in its firewall?"
+        hint = "check that the machine is running and that its firewall allows the port"
     elif isinstance(error, ConnectionRefusedError):
         reason = "connection refused"
         hint = "the machine is up, but no SSH server listens on that port"

@@ -179,7 +179,7 @@ class StartUp:
         output = f": {text[-1000:]}" if text else " without any output"
         exit_status = "" if status is None else f" with status {status}"
         return self._failed(
-            f"the agent's start ended{exit_status}{output}",
+            f"the agent exited during startup{exit_status}{output}",
             None
             if self._target.plugin
             else "log in with `ssh` as the same user, and check that its shell runs commands",

@@ -127,7 +127,7 @@ CHECK_PARAMS: Tuple[Param, ...] = (
     Param("ttl", "How often the service has to report that it is healthy. " + DURATION_HELP),
     Param("interval", "The time between two checks. " + DURATION_HELP),
     Param("timeout", "The timeout of an http check. " + DURATION_HELP),
-    Param("notes", "A description for people."),
+    Param("notes", "A human-readable description."),
 )
 EXCLUSIVE_CHECK_TYPES = "http", "tcp", "ttl"
 

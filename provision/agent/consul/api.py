@@ -160,7 +160,7 @@ class Consul:
                 "check scheme, ca_path and the name in the agent's certificate"
             )
         return ModuleFailed(
-            f"cannot talk to Consul at {self._address}: {error}; "
+            f"cannot connect to Consul at {self._address}: {error}; "
             "is the agent running? see: systemctl status consul"
         )
 

@@ -45,7 +45,7 @@ def collect(
     for name, path in _files(directory):
         problem = ""
         if not os.path.exists(path):
-            problem = "Could not stat fact {}: it is a link to nothing".format(path)
+            problem = "Could not stat fact {}: it is a broken link".format(path)
         elif not os.access(path, os.X_OK):
             text = sources.read_text(path)
         elif run:

@@ -36,7 +36,7 @@ SPEC = Spec(
         Param("trusted", "Whether to trust it without a signature.", type="bool"),
         Param("allow_insecure", "Allow it without a signature.", type="bool"),
         Param("allow_weak", "Allow weak digests.", type="bool"),
-        Param("allow_downgrade_to_insecure", "Allow that its signature disappears.", type="bool"),
+        Param("allow_downgrade_to_insecure", "Allow it to become unsigned.", type="bool"),
         Param("check_date", "Refuse package lists with a date in the future.", type="bool"),
         Param("check_valid_until", "Refuse expired package lists.", type="bool"),
         Param("date_max_future", "How many seconds in the future are allowed.", type="int"),
@@ -167,7 +167,7 @@ def _key(
         ) from None
     if response.status != 200 or not key:
         raise task.fail(
-            f"the key {http_request.without_password(signed_by)} answered {response.status} "
+            f"cannot fetch the key {http_request.without_password(signed_by)}: {response.status} "
             f"{response.reason}"
         )
     armoured = key.lstrip().startswith(b"-----BEGIN PGP")

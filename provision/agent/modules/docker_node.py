@@ -57,7 +57,7 @@ SPEC = Spec(
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     member, cluster_id = require_manager(engine), task.args["cluster_id"]
     if cluster_id and member.cluster_id != cluster_id:
-        raise task.fail(f"this manager is of swarm {member.cluster_id}, not of {cluster_id}")
+        raise task.fail(f"this manager is in swarm {member.cluster_id}, not in {cluster_id}")
     name = task.args["hostname"]
     node = find_node(engine, name)
     if node is None:

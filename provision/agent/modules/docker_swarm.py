@@ -86,7 +86,9 @@ SPEC = Spec(
         Param("node_cert_expiry", "Nanoseconds that node certificates are valid.", type="int"),
         Param("signing_ca_cert", "A CA certificate in PEM, for a new swarm or a CA rotation."),
         Param("signing_ca_key", "The CA's key in PEM.", secret=True),
-        Param("ca_force_rotate", "Increase it to rotate the CA. Voids join tokens.", type="int"),
+        Param(
+            "ca_force_rotate", "Increase it to rotate the CA. Invalidates join tokens.", type="int"
+        ),
         Param("autolock_managers", "Require a key after a manager's restart.", type="bool"),
         Param("rotate_worker_token", "Create a new worker token.", type="bool", default=False),
         Param("rotate_manager_token", "Create a new manager token.", type="bool", default=False),

@@ -110,7 +110,7 @@ def _check_mode_result(
         try:
             response = http.send(task, request)
         except http_request.HttpError as error:
-            raise task.fail(f"cannot ask {result['url']}: {error}") from None
+            raise task.fail(f"cannot fetch {result['url']}: {error}") from None
         response.stream.close()
         length = response.header("content-length") if response.status == 200 else ""
         # 405 and 501: the server does not support HEAD, so nothing is known.

@@ -24,7 +24,7 @@ _TEXTS = (
 _OPTION = "See the option with this name in dnf.conf(5)."
 _OPTIONS = (
     Param("baseurl", "The repository's URLs.", type="list", elements="str"),
-    Param("description", "The repository's name for people."),
+    Param("description", "The repository's display name."),
     Param("exclude", _OPTION, type="list", elements="str", aliases=("excludepkgs",)),
     Param("includepkgs", _OPTION, type="list", elements="str"),
     Param("gpgkey", "URLs of the keys that sign packages.", type="list", elements="str"),

@@ -172,7 +172,9 @@ class DrillRun:
             except NoAnswer as error:
                 reason = f": {error}"
             if time.monotonic() > deadline:
-                raise MachineError(f"this is not true after {timeout:g} s: {description}{reason}")
+                raise MachineError(
+                    f"timed out after {timeout:g} s waiting until {description}{reason}"
+                )
             time.sleep(POLL_INTERVAL)
 
     def wait_for(self, checks: Sequence[Check], timeout: float) -> float:

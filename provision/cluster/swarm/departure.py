@@ -54,7 +54,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAI
     entries = [member for member in swarm_members if member.name == node.name]
     if identity and identity not in [member.id for member in swarm_members]:
         raise UsageError(
-            f"{node.name} is in another swarm than {manager.name}",
+            f"{node.name} is not in the same swarm as {manager.name}",
             hint=f"run `docker swarm leave` on {node.name} if it should leave that swarm",
         )
     for entry in entries:

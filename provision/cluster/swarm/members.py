@@ -18,7 +18,7 @@ ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remov
 https://docs.docker.com/engine/swarm/how-swarm-mode-works/swarm-task-states/"""
 
 _UNAVAILABLE_REASONS = {
-    "inactive": "is in no swarm (`provision bootstrap swarm`)",
+    "inactive": "is not in a swarm (`provision bootstrap swarm`)",
     "locked": "is locked (`provision swarm unlock`)",
 }
 """Maps the state of a node to the reason why it cannot answer for the swarm."""

@@ -195,7 +195,7 @@ def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
     identity = read_identity(work, node)
     if identity is None:
         raise UsageError(
-            f"{node.name} is in no swarm", hint="run `provision bootstrap swarm` to let it join"
+            f"{node.name} is not in a swarm", hint="run `provision bootstrap swarm` to let it join"
         )
     if any(member.id == identity.node for member in members(work.view, manager)):
         raise UsageError(

@@ -130,7 +130,7 @@ def copy_from(work: Operation, node: Node, target: IO[bytes], *, running: bool =
 
 
 def copy_to(work: Operation, node: Node, archive: bytes) -> None:
-    """Copy the swarm directory of a backup to a node that is in no swarm.
+    """Copy the swarm directory of a backup to a node that is not in a swarm.
 
     This removes the addresses of other managers, so that the node does not connect to the original
     swarm.

@@ -161,7 +161,7 @@ class Engine:
     @cached_property
     def info(self) -> dict[str, Any]:
         """The cached response of ``GET /info``: memory, CPUs, storage driver, cgroups, ..."""
-        with docker_errors("ask the Docker Engine about itself"):
+        with docker_errors("read the Docker Engine's system information"):
             info: dict[str, Any] = self.client.info()
             return info
 

@@ -29,7 +29,7 @@ def run(context: TaskContext) -> Result:
     deadline = started + args["reboot_timeout"]
     before = _shell(context, args["boot_time_command"])
     _begin(context)
-    context.report_progress(f"waiting up to {args['reboot_timeout']:g} s until it is back")
+    context.report_progress(f"waiting up to {args['reboot_timeout']:g} s for the host to restart")
     context.sleep(args["pre_reboot_delay"] + 1)
     while True:
         context.reconnect()
@@ -40,13 +40,15 @@ def run(context: TaskContext) -> Result:
             pass
         if time.monotonic() >= deadline:
             raise TaskFailed(
-                f"it was not back {args['reboot_timeout']:g} seconds after the reboot",
+                f"the host was still not ready {args['reboot_timeout']:g} seconds after the reboot",
                 host=context.host,
                 hint="raise reboot_timeout, or look at its console",
             )
         context.sleep(1)
     if args["post_reboot_delay"]:
-        context.report_progress(f"it is back; waiting {args['post_reboot_delay']:g} s more")
+        context.report_progress(
+            f"the host has restarted; waiting {args['post_reboot_delay']:g} s more"
+        )
         context.sleep(args["post_reboot_delay"])
     wait_until_reachable(context, deadline, 1)
     _test(context)

@@ -30,7 +30,7 @@ def wait_until_reachable(context: TaskContext, deadline: float, pause: float) ->
             context.call("ping", {"data": "pong"})
             return
         except Unreachable as error:
-            context.report_progress(f"waiting for it to answer: {error}")
+            context.report_progress(f"waiting for the host to answer: {error}")
             if time.monotonic() >= deadline:
                 raise
             context.reconnect()

@@ -152,7 +152,7 @@ def resolve(
 def _how_to_get(plugin: str) -> str:
     collection = plugin.rpartition(".")[0]
     if installed_ansible() and not collection:
-        return "there are ssh, local, and the connection plugins of installed collections"
+        return "use ssh, local, or a connection plugin of an installed collection"
     return how_to_install(collection or "ansible.builtin")
 
 
@@ -226,7 +226,7 @@ def _become(
             f"become method '{method}' is not supported",
             host=host,
             at=location_of(settings.become_method),
-            hint=did_you_mean(method, BECOME_METHODS) or "there are sudo and su",
+            hint=did_you_mean(method, BECOME_METHODS) or "use sudo or su",
         )
     password = variable("become_password") or options.become_password
     configured = options.connection_variables

@@ -67,7 +67,7 @@ def read(path: Path | str, vault: Any, decrypt: bool, at: Location | None) -> by
             raise TaskFailed(
                 f"{path} is encrypted with Ansible Vault",
                 at=at,
-                hint="give the vault password",
+                hint="use --vault-password-file FILE or --ask-vault-pass",
             )
         return bytes(vault.decrypt_bytes(content))
     return content

@@ -104,7 +104,7 @@ def _read_program(
     if not first.startswith(b"#!"):
         raise TaskFailed(
             f"the module {path} has no interpreter line",
-            hint="its first line must be like #!/usr/bin/python3",
+            hint="add a first line such as #!/usr/bin/python3",
         )
     return Executable(content, tuple(os.fsdecode(first[2:]).split()))
 

@@ -23,8 +23,8 @@ from provision.templating.names import names_used
 from provision.templating.undefined import Undefined
 
 _HINTS: dict[type, str] = {
-    dict: 'a dictionary is looped over with loop: "{{ it | dict2items }}"',
-    type(None): 'where there may be nothing write loop: "{{ it | default([], true) }}"',
+    dict: 'write loop: "{{ variable | dict2items }}" to loop over a dictionary',
+    type(None): 'write loop: "{{ variable | default([], true) }}" if the value can be null',
 }
 """Hints for loops that are not lists, by their type."""
 

@@ -153,7 +153,7 @@ class WorkerLink:
                 self._changed.wait(WORKER_TIMEOUT / 9)
                 if time.monotonic() - self._heard > WORKER_TIMEOUT:
                     break
-        self.give_up(f"it was silent for {WORKER_TIMEOUT:g} s")
+        self.give_up(f"it did not respond for {WORKER_TIMEOUT:g} s")
 
     def _ask(self, function: Callable[..., Any], *args: Any) -> Any:
         """Call a function on the worker and return its result. Stop using a worker that fails."""

@@ -135,7 +135,7 @@ def _connect(scheduler: Scheduler, address: str) -> Client:
         reason = str(error.__cause__ or error)
         raise UsageError(
             f"no Dask scheduler answers at {address}: {reason}",
-            hint="is it running, and is this its address? `dask scheduler` prints it",
+            hint="check that it runs at this address, which `dask scheduler` prints",
         ) from None
 
 

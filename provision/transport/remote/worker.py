@@ -110,7 +110,7 @@ class Run:
                         self._publish(order.number, Opened(session.facts, user))
                     case Call():
                         if session is None:
-                            raise Unreachable("there is no session to send it to")
+                            raise Unreachable("the request has no open session")
                         self._call(session, order)
                     case Raw():
                         target = order.access.target

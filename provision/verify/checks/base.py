@@ -138,7 +138,7 @@ NO_CONSUL_LEADER = Finding(
     "has no Consul leader",
     "most of its servers have to run",
     "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
-    "lost for good",
+    "permanently lost",
 )
 NO_SWARM_LEADER = Finding(
     CLUSTER,

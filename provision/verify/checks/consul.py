@@ -156,7 +156,7 @@ def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
         action = f"read a key that was written through {writer.name}"
         read = api.text(view, node, f"{key}?raw&consistent", action=action)
         if read != value:
-            problem = f"reads another value than was written through {writer.name}"
+            problem = f"does not read the value that was written through {writer.name}"
             yield Finding(node.name, problem, repr(read[:80]))
 
     try:

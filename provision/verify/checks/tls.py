@@ -29,7 +29,7 @@ def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
     if port.get("closed"):
         return
     if error := port.get("error"):
-        yield Finding(node.name, f"does not speak TLS on port {ENGINE_PORT}", str(error), hint)
+        yield Finding(node.name, f"does not use TLS on port {ENGINE_PORT}", str(error), hint)
         return
     if port.get("open"):
         problem = f"gives root access to everyone who can connect to Docker's port {ENGINE_PORT}"

@@ -65,7 +65,7 @@ def test_missing_invalid_and_encrypted_keys_are_reported(
     files = (str(tmp_path / "absent"), str(broken), str(locked))
     text = connection_error(pool, dataclasses.replace(node.target, key_files=files))
     assert "absent (does not exist)" in text
-    assert "broken (is not a private key that can be read)" in text
+    assert "broken (is not a readable private key)" in text
     assert "locked (needs a passphrase)" in text
 
 

@@ -57,7 +57,7 @@ def test_undecodable_output_can_be_sent() -> None:
 
 
 def test_the_error_for_invalid_data_is_specific() -> None:
-    with pytest.raises(protocol.FrameError, match="bytes is announced"):
+    with pytest.raises(protocol.FrameError, match="the announced"):
         decode(b"Welcome to the node!\n" + protocol.encode({}))
 
 

@@ -103,7 +103,7 @@ def test_drills_refuse_an_unhealthy_cluster(new_run: Callable[..., DrillRun]) ->
 
 def test_a_missing_recovery_is_an_error(new_run: Callable[..., DrillRun]) -> None:
     drill = new_run(Scripted(rc=5))
-    with pytest.raises(MachineError, match="not true after 0 s: an election"):
+    with pytest.raises(MachineError, match="after 0 s waiting until an election"):
         drill.wait("an election", 0, lambda: False)
     with pytest.raises(MachineError, match="systemctl start consul: no such unit"):
         drill.execute(NODE, "systemctl", "start", "consul")
@@ -123,7 +123,7 @@ def test_no_answer_counts_as_not_ready(new_run: Callable[..., DrillRun]) -> None
     def silent() -> bool:
         raise NoAnswer(Finding("n1", "is silent"))
 
-    with pytest.raises(MachineError, match="is not true after 0 s: a word: n1 is silent"):
+    with pytest.raises(MachineError, match="after 0 s waiting until a word: n1 is silent"):
         new_run(Scripted()).wait("a word", 0, silent)
 
 

@@ -76,7 +76,7 @@ def test_refusals_of_an_engine_name_the_machine(cluster: Cluster) -> None:
 
 
 def test_an_engine_that_does_not_answer_has_a_hint(cluster: Cluster) -> None:
-    with pytest.raises(MachineError, match="cannot talk to the Docker Engine") as silent:
+    with pytest.raises(MachineError, match="cannot connect to the Docker Engine") as silent:
         get_over_tls(cluster, NODE, "/version")
     assert f"provision machine provision {NODE}" in str(silent.value.hint)
 

@@ -70,7 +70,9 @@ def test_a_server_is_pinned_on_first_use(cluster: ClusterSpec, server: tuple[int
 
 def test_another_fingerprint_is_refused(cluster: ClusterSpec, server: tuple[int, str]) -> None:
     port, key = server
-    with pytest.raises(MachineError, match="another server, or somebody intercepts the connection"):
+    with pytest.raises(
+        MachineError, match="another server, or somebody is intercepting the connection"
+    ):
         StaticDriver().create(cluster, spec(port, fingerprint="SHA256:x"), lambda m, line: None)
     assert StaticDriver().machines(cluster) == []
     correct = spec(port, fingerprint=fingerprint(key))

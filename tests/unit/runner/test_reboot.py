@@ -40,4 +40,6 @@ def test_reboot_uses_a_new_session_and_reports_its_progress(project: Project) ->
     run = project.tasks("- reboot:\n- command: echo back\n", hosts="a", sessions=Rebooting())
     assert run.exit_code == 0
     assert [result["changed"] for result in run.results("a")] == [True, True]
-    assert "waiting up to 600 s until it is back\n" in [output.text for output in run.of(Output)]
+    assert "waiting up to 600 s for the host to restart\n" in [
+        output.text for output in run.of(Output)
+    ]

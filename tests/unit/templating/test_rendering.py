@@ -106,7 +106,7 @@ def test_omit_removes_a_parameter() -> None:
         ("{{ 1 + }}", "Syntax error in template '{{ 1 + }}'", None),
         ("{{ [][0] }}", "list object has no element 0", None),
         ("{{ 'a' if false }}", "without 'else'", None),
-        ("{{ {}.keys }}", "gives a function", None),
+        ("{{ {}.keys }}", "returns a function", None),
         ("{{ lookup('fil', 'x') }}", "The lookup plugin 'fil' was not found", "'file'"),
         ("{{ ''.__class__ }}", "__class__", None),
     ],

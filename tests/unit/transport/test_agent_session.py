@@ -211,7 +211,7 @@ def test_a_reply_that_is_too_large_is_refused_before_it_is_read() -> None:
     channel = FakeChannel(ends=False)
     future = session(channel).submit(Request("slurp", {}))
     channel.arrive(protocol.head({"id": 1, "result": {}}, protocol.MAX_REPLY_BLOB + 1))
-    with pytest.raises(Unreachable, match="content of 536870913 bytes is announced"):
+    with pytest.raises(Unreachable, match="content of 536870913 bytes is too large"):
         future.result(5)
 
 

@@ -106,7 +106,7 @@ def test_a_silent_node_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
         (b"sudo: /usr/bin/python3: command not found", 1, "was not found"),
         (b"Permission denied", 126, "cannot be executed: Permission denied"),
         (b"This account is not available", 1, "status 1: This account is not available"),
-        (b"", None, "ended without any output"),
+        (b"", None, "during startup without any output"),
         (line("old", "3.5"), 0, "is Python 3.5; the agent needs 3.7"),
         (line("error", "OSError: No space left"), 0, "cannot start: OSError: No space left"),
         (line("have") + b"\xff" * 20, 0, "invalid"),

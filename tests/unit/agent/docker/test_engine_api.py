@@ -112,7 +112,7 @@ def test_a_broken_connection_is_a_failure():
 
         thread = threading.Thread(target=cut)
         thread.start()
-        with pytest.raises(ModuleFailed, match="cannot talk to the Docker Engine"):
+        with pytest.raises(ModuleFailed, match="cannot connect to the Docker Engine"):
             Engine(f"unix://{path}").get("/info")
         thread.join()
         server.close()
