@@ -23,8 +23,8 @@ from provision.templating.names import names_used
 from provision.templating.undefined import Undefined
 
 _HINTS: dict[type, str] = {
-    dict: 'a dictionary is looped over with loop: "{{ it | dict2items }}"',
-    type(None): 'where there may be nothing write loop: "{{ it | default([], true) }}"',
+    dict: 'write loop: "{{ variable | dict2items }}" to loop over a dictionary',
+    type(None): 'write loop: "{{ variable | default([], true) }}" if the value can be null',
 }
 """Hints for loops that are not lists, by their type."""
 
@@ -101,7 +101,9 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
         return False
     if task.register is None:
         return True
-    names = names_used(task.args, task.settings.when)
+    settings = task.settings
+    values = [task.args, settings.environment, settings.module_defaults, settings.become_user]
+    names = names_used(values, settings.when)
     if names is None or task.register in names:
         return False
     indirect = [scope.uses(name) for name in names]
