@@ -139,7 +139,7 @@ def _movable_image(service: Mapping[str, Any]) -> str | None:
     """Return a service's image, or None if its tasks always run on the same node."""
     task = service["Spec"]["TaskTemplate"]
     constraints = (task.get("Placement") or {}).get("Constraints") or ()
-    if any(rule.startswith(("node.hostname", "node.id")) for rule in constraints):
+    if any(rule.partition("==")[0].strip() in ("node.hostname", "node.id") for rule in constraints):
         return None
     image: str | None = (task.get("ContainerSpec") or {}).get("Image")
     return image

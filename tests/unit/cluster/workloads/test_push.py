@@ -213,6 +213,9 @@ def test_images_of_workers_are_not_sent_to_other_nodes(
         ([], [], ["web:1"]),
         (["node.role == worker"], [], ["web:1"]),
         (["node.hostname == m2"], [], []),  # it never runs elsewhere
+        (["node.id==abc"], [], []),
+        (["node.hostname != m2"], [], ["web:1"]),
+        (["node.id!=abc"], [], ["web:1"]),
         ([], ["web@sha256:1"], []),  # nodes can pull it
     ],
 )
