@@ -135,6 +135,12 @@ def _require_quorum_without(node: Node, swarm_members: Sequence[Member]) -> None
     managers = [member for member in swarm_members if member.manager]
     reachable = [member for member in managers if member.reachability == "reachable"]
     remaining = [member for member in reachable if member.name != node.name]
+    if len(managers) == len(reachable) == 2 and len(remaining) == 1:
+        raise UsageError(
+            f"the backup has to stop Docker on {node.name}, and the swarm would lose its quorum, "
+            "because it has only two managers",
+            hint="run `provision node promote NODE` to add a third manager first",
+        )
     if len(managers) > 1 and len(remaining) <= len(managers) // 2:
         unreachable = ", ".join(member.name for member in managers if member not in reachable)
         raise UsageError(
