@@ -119,11 +119,7 @@ def _row(machine: ClusterMachine, states: Mapping[str, tuple[str, str]], timeout
     )
 
 
-def filtered(
-    machines: Iterable[ClusterMachine],
-    filters: Sequence[str],
-    states: Mapping[str, str] | None = None,
-) -> list[ClusterMachine]:
+def filtered(machines: Iterable[ClusterMachine], filters: Sequence[str]) -> list[ClusterMachine]:
     """Return the machines that match all keys. Several values of the same key are alternatives.
 
     Parameters:
