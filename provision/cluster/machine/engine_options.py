@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -14,7 +15,7 @@ _LISTS = {
     "label": "labels",
     "storage-opt": "storage-opts",
     "exec-opt": "exec-opts",
-    "add-runtime": "runtimes",
+    "authorization-plugin": "authorization-plugins",
     "dns": "dns",
     "dns-opt": "dns-opts",
     "dns-search": "dns-search",
@@ -99,10 +100,30 @@ def _add(options: dict[str, Any], text: str) -> None:
     if key in _MAPS:
         name, _, inner = value.partition("=")
         options.setdefault(_MAPS[key], {})[name] = inner
+    elif key == "add-runtime":
+        name, path = _fields(key, value, r"([^=]+)=(.+)", "NAME=PATH")
+        options.setdefault("runtimes", {})[name] = {"path": path}
+    elif key == "default-ulimit":
+        name, soft, hard = _fields(key, value, r"(\w+)=(-?\d+)(?::(-?\d+))?", "NAME=SOFT[:HARD]")
+        limit = {"Name": name, "Soft": int(soft), "Hard": int(hard or soft)}
+        options.setdefault("default-ulimits", {})[name] = limit
+    elif key == "default-address-pool":
+        base, size = _fields(key, value, r"base=([^,]+),size=(\d+)", "base=CIDR,size=BITS")
+        options.setdefault("default-address-pools", []).append({"base": base, "size": int(size)})
     elif key in _LISTS:
         options.setdefault(_LISTS[key], []).append(value)
     else:
         options[key] = plain_yaml(value, f"--engine-opt {key}") if equals else True
+
+
+def _fields(key: str, value: str, pattern: str, usage: str) -> tuple[str, ...]:
+    """Split an option's value into the groups of a regular expression."""
+    match = re.fullmatch(pattern, value)
+    if match is None:
+        raise UsageError(
+            f"--engine-opt {key}={value} is not valid", hint=f"write --engine-opt {key}={usage}"
+        )
+    return match.groups("")
 
 
 def _pair(text: str, option: str) -> str:

@@ -52,6 +52,9 @@ def test_engine_options_become_variables() -> None:
     [
         ({"opts": ["live-restore"]}, "swarm"),
         ({"opts": ["tlsverify=false"]}, "TLS is always on"),
+        ({"opts": ["add-runtime=crun"]}, "is not valid"),
+        ({"opts": ["default-ulimit=nofile=many"]}, "is not valid"),
+        ({"opts": ["default-address-pool=size=24"]}, "is not valid"),
         ({"labels": ["novalue"]}, "has no value"),
         ({"install_url": "https://get.docker.com"}, "is a script"),
     ],
@@ -59,6 +62,25 @@ def test_engine_options_become_variables() -> None:
 def test_invalid_engine_options_are_refused(keywords: dict[str, Any], reason: str) -> None:
     with pytest.raises(UsageError, match=reason):
         engine_variables(**keywords)
+
+
+def test_structured_engine_options_have_the_format_of_daemon_json() -> None:
+    opts = [
+        "add-runtime=crun=/usr/bin/crun",
+        "default-ulimit=nofile=1024:2048",
+        "default-ulimit=memlock=-1",
+        "default-address-pool=base=10.9.0.0/16,size=24",
+        "authorization-plugin=opa",
+    ]
+    assert engine_variables(opts=opts)["docker_daemon_options"] == {
+        "runtimes": {"crun": {"path": "/usr/bin/crun"}},
+        "default-ulimits": {
+            "nofile": {"Name": "nofile", "Soft": 1024, "Hard": 2048},
+            "memlock": {"Name": "memlock", "Soft": -1, "Hard": -1},
+        },
+        "default-address-pools": [{"base": "10.9.0.0/16", "size": 24}],
+        "authorization-plugins": ["opa"],
+    }
 
 
 def test_templates() -> None:
