@@ -64,6 +64,19 @@ def default_sources(options: Settings) -> list[str]:
     return [str(open_cluster(click.get_current_context()).store.inventory)]
 
 
+def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> Inventory:
+    """Read an inventory with the settings in ansible.cfg. Raises InventoryError."""
+    from provision.inventory import load_inventory
+
+    configured = ansible_settings()
+    return load_inventory(
+        sources,
+        vault=vault,
+        merges=configured.get("hash_behaviour") == "merge",
+        group_names=configured.get("transform_invalid_group_chars", "ignore"),
+    )
+
+
 @click.command("inventory")
 @sources_option
 @click.option("--list", "mode", flag_value="list", default="list", help="Print JSON. [default]")
@@ -73,10 +86,9 @@ def default_sources(options: Settings) -> list[str]:
 @click.pass_context
 def inventory(ctx: click.Context, /, sources: tuple[str, ...], mode: str, name: str | None) -> None:
     """Show an inventory in the format of `ansible-inventory`."""
-    from provision.inventory import load_inventory
     from provision.inventory.export import as_graph, as_list
 
-    loaded = load_inventory(list(sources) or default_sources(settings(ctx)))
+    loaded = configured_inventory(list(sources) or default_sources(settings(ctx)))
     if name is not None:
         _print_json(loaded.variables(_host(loaded, name)))
     elif mode == "graph":
@@ -132,20 +144,19 @@ def explain(
     while it runs are not included: facts, results, and the variables of blocks, tasks, and
     includes.
     """
-    from provision.inventory import load_inventory
-
     vault = vault_from(vault_files, vault_ids, ask_vault_pass)
-    loaded = load_inventory(list(sources) or default_sources(settings(ctx)), vault=vault)
+    loaded = configured_inventory(list(sources) or default_sources(settings(ctx)), vault=vault)
     selected = _host(loaded, host)
+    overrides = parse_extra_vars(extra_vars, vault)
     plays: list[Play] = []
     if playbook is not None:
-        plays = _plays(playbook, vault)
+        plays = _plays(playbook, vault, {**overrides, "groups": loaded.groups_map()})
         loaded.load_adjacent(playbook.absolute().parent)
         plays = [play for play in plays if selected in loaded.match(play.hosts)]
     levels = list(loaded.layers(selected))
     for play in plays:
         levels = [*_role_defaults(play), *levels, *_play_variables(play, vault)]
-    levels.append(("the command line (-e)", parse_extra_vars(extra_vars, vault)))
+    levels.append(("the command line (-e)", overrides))
     setting = list(_levels_that_set(variable, levels))
     if not setting:
         names = sorted({name for _, layer in levels for name in layer if isinstance(name, str)})
@@ -160,6 +171,8 @@ def explain(
         click.echo(f"   {text if number == len(setting) else click.style(text, dim=True)}")
     if len(setting) > 1:
         click.echo(f"\n{setting[-1][0]} has the highest precedence.")
+        if loaded.merges and isinstance(value := _merged_value(variable, setting), Mapping):
+            click.echo(f"With hash_behaviour = merge, the merged value is {_format(value)}")
 
 
 def _levels_that_set(variable: str, levels: Sequence[Level]) -> Iterator[Level]:
@@ -171,13 +184,20 @@ def _levels_that_set(variable: str, levels: Sequence[Level]) -> Iterator[Level]:
     return (setting[index] for index in sorted(last_indexes.values()))
 
 
-def _plays(playbook: Path, vault: Vault | None) -> list[Play]:
-    from provision.inventory.variable_files import read_yaml
-    from provision.playbook import load_playbook
-    from provision.runner.catalog import catalog
+def _merged_value(variable: str, levels: Sequence[Level]) -> Any:
+    from provision.inventory.model import merge_variables
 
-    loaded = load_playbook(playbook, catalog(), read=lambda file: read_yaml(file, vault))
-    return list(loaded.plays)
+    merged: dict[str, Any] = {}
+    for _, layer in levels:
+        merged = merge_variables(merged, layer)
+    return merged[variable]
+
+
+def _plays(playbook: Path, vault: Vault | None, variables: Mapping[str, Any]) -> list[Play]:
+    from provision.cli.playbook_reader import PlaybookReader
+
+    reader = PlaybookReader([playbook], vault, ansible_settings(), variables)
+    return list(reader.playbooks()[0].plays)
 
 
 def _role_defaults(play: Play) -> Iterator[Level]:

@@ -12,7 +12,7 @@ import click
 
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.inventory import default_sources, sources_option
+from provision.cli.inventory import configured_inventory, default_sources, sources_option
 from provision.cli.vault_passwords import vault_from
 from provision.errors import PlaybookError, UsageError
 
@@ -61,7 +61,6 @@ def command(
       provision run swarm_managers -m apt -a "name=htop state=present"
       provision run web -i hosts.ini -b -m service -a "name=nginx state=restarted"
     """
-    from provision.inventory import load_inventory
     from provision.runner.options import RunOptions
     from provision.runner.run import run
 
@@ -75,7 +74,7 @@ def command(
     common = settings(ctx)
     vault = vault_from((), (), ask_vault_pass=False)
     selected_sources = list(sources) or default_sources(common)
-    inventory = load_inventory(selected_sources, vault=vault)
+    inventory = configured_inventory(selected_sources, vault=vault)
     if not inventory.match(pattern):
         # Without an inventory, there was already a warning with a hint.
         hint = "run `provision inventory --graph` to list the hosts" if selected_sources else None

@@ -42,3 +42,43 @@ def test_a_role_of_several_plays_is_shown_once(
     output = capsys.readouterr().out
     assert output.count("role web: defaults") == 1
     assert "precedence" not in output
+
+
+def test_roles_are_found_as_in_play(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("ANSIBLE_ROLES_PATH", str(tmp_path / "shared"))
+    Path("shared/web/defaults").mkdir(parents=True)
+    Path("shared/web/defaults/main.yml").write_text("port: 1\n")
+    Path("site.yml").write_text("- hosts: all\n  roles: ['{{ kind }}']\n")
+    assert run(["explain", "a", "port", "-i", "a,", "-p", "site.yml", "-e", "kind=web"]) == 0
+    assert "role web: defaults" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        ("inventory --host a", '"http": 80'),
+        ("inventory --graph", "@web_servers"),
+        ("run a -m debug -a var=ports", '"http": 80'),
+        ("explain a ports", 'merged value is {"http": 80, "https": 443}'),
+    ],
+)
+def test_inventory_settings_apply_as_in_play(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    command: str,
+    expected: str,
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("ANSIBLE_HASH_BEHAVIOUR", "merge")
+    monkeypatch.setenv("ANSIBLE_TRANSFORM_INVALID_GROUP_CHARS", "silently")
+    Path("hosts.yml").write_text(
+        "web-servers:\n"
+        "  vars: {ports: {http: 80}, ansible_connection: local}\n"
+        "  hosts: {a: {ports: {https: 443}}}\n"
+    )
+    assert run([*command.split(), "-i", "hosts.yml"]) == 0
+    assert expected in capsys.readouterr().out
