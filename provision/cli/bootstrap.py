@@ -42,8 +42,8 @@ def command(
 ) -> None:
     """Form the Consul cluster and the Docker Swarm.
 
-    WHAT is consul, swarm, or both (the default). It waits until checks show that they work.
-    It changes nothing on a cluster that is complete.
+    WHAT is consul, swarm, or both (the default). This command waits until their checks pass.
+    It changes nothing on a cluster that is already formed and healthy.
     """
     from provision.cli.console import open_output
     from provision.cluster.bootstrap import bootstrap

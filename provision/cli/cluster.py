@@ -203,8 +203,8 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     Docker restarts on one node at a time, together with its containers, because it does not
     support revocation lists.
 
-    NAME also knows Consul's secrets. --rotate replaces them. Everybody else who has access then
-    needs a new export.
+    NAME still knows Consul's secrets, unless you replace them with --rotate. After a rotation,
+    everybody else who has access needs a new export.
     """
     from provision.cluster.grants import Grants
     from provision.cluster.sharing.access import revoke

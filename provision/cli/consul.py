@@ -151,8 +151,8 @@ def ui(ctx: click.Context, /, node: str | None, port: int | None, management: bo
 def backup(ctx: click.Context, /, file: Path) -> None:
     """Save a snapshot of Consul's state to a file.
 
-    It contains keys, the catalog, ACLs, and sessions. Only you can read FILE, because it contains
-    tokens.
+    The snapshot contains the key/value store, the catalog, ACLs, and sessions. Only you can read
+    FILE, because it contains tokens.
     """
     from provision.cluster.consul.backup import save
 
@@ -169,8 +169,8 @@ def backup(ctx: click.Context, /, file: Path) -> None:
 def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     """Replace Consul's state with a snapshot.
 
-    Everything written since the snapshot is lost. FILE can come from another cluster: this
-    cluster's tokens are created in it.
+    Everything written since the snapshot is lost. FILE can come from another cluster. In that case,
+    this cluster's ACL tokens are added to the restored state, so they keep working.
     """
     from provision.cluster.consul.backup import inspect
     from provision.cluster.consul.backup import restore as restore_snapshot
@@ -262,7 +262,7 @@ def upgrade(
 def certificates(folder: Path, sources: tuple[str, ...]) -> None:
     """Create TLS certificates for your own inventory.
 
-    Use them with playbooks/consul.yml on servers that are not part of a cluster of `provision up`:
+    Use them with playbooks/consul.yml on servers that `provision up` does not manage:
     set consul_tls_files to FOLDER. Valid certificates are kept. The certificate authority's key
     stays on this machine.
     """

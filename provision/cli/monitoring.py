@@ -61,7 +61,7 @@ def install(ctx: click.Context, /, node: str | None) -> None:
 def status(ctx: click.Context, /, as_json: bool) -> int:
     """Show Prometheus's targets and alerts.
 
-    The exit code is 2 if a target is down or an alert is active.
+    The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count.
     """
     from provision.cluster.monitoring import monitoring_status
     from provision.verify.checks.monitoring import JOBS

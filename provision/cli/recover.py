@@ -91,8 +91,8 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
 def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     """Reset a manager that is back after `recover swarm`.
 
-    The manager leaves with its outdated copy of the swarm's state, and its swarm containers are
-    removed. Refuses if it belongs to the current swarm, or to another one.
+    The manager leaves the old swarm. Its outdated copy of the swarm's state and its swarm
+    containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.recover import reset_discarded_manager

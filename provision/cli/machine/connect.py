@@ -82,8 +82,8 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
 
     FOLDER is the local folder, by default the same path as on the machine.
 
-    Symbolic links in the folder point to files on this computer. Do not open links that somebody
-    you do not trust can create.
+    Symbolic links in the folder point to files on this computer. Do not follow them if untrusted
+    users can write to the folder.
     """
     from provision.cluster.machine.transfer import mount_command, remote, unmount_command
 

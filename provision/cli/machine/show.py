@@ -175,7 +175,8 @@ def inspect(ctx: click.Context, /, name: str | None, template: str | None) -> No
 def version(ctx: click.Context, /, name: str | None) -> None:
     """Print the Docker version of a machine.
 
-    Without NAME, and unless there is exactly one machine, this prints the version of provision.
+    You can omit NAME if there is exactly one machine. Otherwise, omitting it prints the version of
+    provision.
     """
     from provision import __version__
     from provision.cluster.engines import get_over_tls
