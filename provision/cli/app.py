@@ -19,6 +19,7 @@ from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
 from provision.terminal import clean
+from provision.transport import lazy_invoke
 
 COMMANDS = {
     "init": ("init:command", "Write a provision.yaml that declares a cluster."),
@@ -80,6 +81,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     # Garbage collection takes 5 % of the time of a short run, and another 12 % when Python exits,
     # but frees little, because imports and playbooks stay in memory.
     gc.set_threshold(200_000, 20, 20)
+    lazy_invoke.defer()
     code = run(list(sys.argv[1:] if arguments is None else arguments))
     if code == EXIT_ABORTED:
         # Python would wait for threads, for example one that waits until a machine has booted.

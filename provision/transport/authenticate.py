@@ -11,9 +11,7 @@ from provision.errors import Unreachable
 from provision.transport.route import Hop
 
 if TYPE_CHECKING:
-    from paramiko.pkey import PKey
-    from paramiko.ssh_exception import AuthenticationException
-    from paramiko.transport import Transport
+    from paramiko import AuthenticationException, PKey, Transport
 
 PASSPHRASE_MISSING = "needs a passphrase"
 PASSPHRASE_WRONG = "needs a passphrase, and the password does not decrypt it"
@@ -27,7 +25,7 @@ def authenticate(transport: Transport, hop: Hop, host: str) -> None:
         TimeoutError: the server did not answer.
         paramiko.SSHException: the server closed the connection.
     """
-    from paramiko.ssh_exception import AuthenticationException, BadAuthenticationType
+    from paramiko import AuthenticationException, BadAuthenticationType
 
     tried: list[str] = []
     accepted: list[str] = []
@@ -76,7 +74,7 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
             locked = locked or problem in (PASSPHRASE_MISSING, PASSPHRASE_WRONG)
     # ssh-agent may have an unlocked copy of a passphrase-protected key.
     if hop.use_agent or locked:
-        from paramiko.agent import Agent
+        from paramiko import Agent
 
         for agent_key in Agent().get_keys():
             yield f"ssh-agent's {agent_key.comment or agent_key.get_name()}", agent_key
@@ -84,8 +82,7 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
 
 def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
     from cryptography.exceptions import UnsupportedAlgorithm
-    from paramiko.pkey import PKey, UnknownKeyType
-    from paramiko.ssh_exception import PasswordRequiredException, SSHException
+    from paramiko import PasswordRequiredException, PKey, SSHException, UnknownKeyType
 
     # The type stubs expect str, but the function expects bytes.
     passphrases: list[Any] = [None, password.encode()] if password else [None]

@@ -19,7 +19,7 @@ from provision.errors import Unreachable
 from provision.transport.route import Hop
 
 if TYPE_CHECKING:
-    from paramiko.pkey import PKey
+    from paramiko import PKey
 
 
 class KnownKey(NamedTuple):

@@ -10,6 +10,7 @@ import contextlib
 from typing import Any
 
 from provision.errors import TaskFailed, Unreachable
+from provision.transport import lazy_invoke
 from provision.transport.become import Elevated, elevate, refusal
 from provision.transport.channel import Connection, limited
 from provision.transport.target import Become, Target
@@ -35,9 +36,10 @@ def run_raw(
     """
     import shlex
 
+    lazy_invoke.load()
     from invoke.exceptions import CommandTimedOut, Failure, WatcherError
     from invoke.watchers import FailingResponder, StreamWatcher
-    from paramiko.ssh_exception import SSHException
+    from paramiko import SSHException
 
     class TooMuch(WatcherError):
         pass

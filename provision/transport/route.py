@@ -5,15 +5,17 @@ from __future__ import annotations
 import dataclasses
 import getpass
 import re
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 from provision.errors import Location, UsageError
+from provision.transport import lazy_invoke
 from provision.transport.target import FORWARD_AGENT, Target, check_names, split_jump
 
-if TYPE_CHECKING:
-    from paramiko.config import SSHConfig
+HostOptions = Callable[[str], Mapping[str, Any]]
+"""Returns the ssh_config options of a host."""
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 MAX_HOPS = 8
@@ -81,7 +83,7 @@ def _route(target: Target) -> list[Hop]:
     return [*hops, dataclasses.replace(last, proxy_command=None)]
 
 
-def _jump(target: Target, config: SSHConfig, text: str) -> Hop:
+def _jump(target: Target, config: HostOptions, text: str) -> Hop:
     user, host, port = split_jump(text)
     # Jump hosts may need other keys and pinned hosts than the target.
     jump_target = dataclasses.replace(target, key_files=(), known_hosts=None, password=None)
@@ -95,9 +97,9 @@ def _jump(target: Target, config: SSHConfig, text: str) -> Hop:
     )
 
 
-def _hop(target: Target, config: SSHConfig, host: str, port: int | None, user: str | None) -> Hop:
+def _hop(target: Target, config: HostOptions, host: str, port: int | None, user: str | None) -> Hop:
     check_names(host, user)  # the lookup puts them into ProxyCommand and Match exec
-    options = config.lookup(host)
+    options = config(host)
     address = options.get("hostname", host)
     chosen_port = port or int(options.get("port", 22))
     own_keys = [Path(name).expanduser() for name in target.key_files]
@@ -130,23 +132,27 @@ def _known_hosts(target: Target, configured: str | None) -> tuple[Path, ...]:
     return (*(Path(n).expanduser() for n in names), Path("/etc/ssh/ssh_known_hosts"))
 
 
-def _proxy_jump(config: SSHConfig, address: str) -> list[str]:
-    text = config.lookup(address).get("proxyjump", "none")
+def _proxy_jump(config: HostOptions, address: str) -> list[str]:
+    text = config(address).get("proxyjump", "none")
     return [] if text.lower() == "none" else [part.strip() for part in text.split(",")]
 
 
-def _read_config(target: Target) -> SSHConfig:
-    from paramiko.config import SSHConfig
-    from paramiko.ssh_exception import ConfigParseError
-
+def _read_config(target: Target) -> HostOptions:
     path = Path(target.ssh_config or "~/.ssh/config").expanduser()
     if target.ssh_config and not path.is_file():
         raise UsageError(
             f"there is no ssh_config file {path}",
             hint="correct ansible_ssh_common_args or remove -F",
         )
+    text = "\n".join([*target.ssh_options, *_lines(path, 0)])
+    if not text:  # the server can then start its handshake while Paramiko is imported
+        return lambda host: {}
+    from paramiko import ConfigParseError, SSHConfig
+
+    if "exec" in text:  # Paramiko runs `Match exec` with Invoke
+        lazy_invoke.load()
     try:
-        return SSHConfig.from_text("\n".join([*target.ssh_options, *_lines(path, 0)]))
+        return SSHConfig.from_text(text).lookup
     except (ConfigParseError, ValueError) as error:
         raise UsageError(f"cannot parse this file: {error}", at=Location(str(path))) from None
 

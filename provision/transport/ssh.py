@@ -1,4 +1,8 @@
-"""SSH connections through Paramiko: TCP, host key, authentication, channels."""
+"""SSH connections through Paramiko: TCP, host key, authentication, channels.
+
+Functions import from ``paramiko`` itself. Importing its submodules in several threads at once can
+fail, because they import each other.
+"""
 
 from __future__ import annotations
 
@@ -12,10 +16,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from provision.errors import Unreachable
-from provision.transport import (
-    known_hosts,
-    lazy_paramiko,  # noqa: F401 - has to precede Paramiko
-)
+from provision.transport import known_hosts
 from provision.transport.authenticate import authenticate
 from provision.transport.channel import limited
 from provision.transport.logins import Deadline
@@ -23,8 +24,7 @@ from provision.transport.route import Hop, route
 from provision.transport.target import Target
 
 if TYPE_CHECKING:
-    from paramiko.channel import Channel
-    from paramiko.transport import Transport
+    from paramiko import Channel, Transport
 
 
 # These are the fastest with hardware support. Outdated ones (CBC, 3DES, MD5, SHA-1) are excluded.
@@ -113,7 +113,7 @@ class SshConnection:
         return all(transport.is_active() for transport in self._transports)
 
     def start(self, argv: Sequence[str]) -> SshChannel:
-        from paramiko.ssh_exception import SSHException
+        from paramiko import SSHException
 
         try:
             channel = self._transports[-1].open_session(timeout=self._target.connect_timeout)
@@ -165,7 +165,7 @@ class SshConnection:
                     raise
 
     def _log_in(self, hop: Hop, sock: Any, deadline: Deadline) -> Transport:
-        from paramiko.ssh_exception import SSHException
+        from paramiko import SSHException
 
         transport: Transport | None = None
         try:
@@ -185,9 +185,9 @@ class SshConnection:
         return transport
 
     def _socket(self, hop: Hop, deadline: Deadline) -> Any:
-        from paramiko.ssh_exception import SSHException
-
         if self._transports:
+            from paramiko import SSHException
+
             try:
                 return self._transports[-1].open_channel(
                     "direct-tcpip", (hop.address, hop.port), ("", 0), timeout=deadline.left
@@ -233,12 +233,12 @@ class SshConnection:
 
 
 def load() -> None:
-    """Import the parts of Paramiko that a connection needs after its server has answered."""
-    import paramiko.transport  # noqa: F401
+    """Import Paramiko, which takes a tenth of a second."""
+    import paramiko  # noqa: F401
 
 
 def _transport(hop: Hop, sock: Any, deadline: Deadline) -> Transport:
-    from paramiko.transport import Transport
+    from paramiko import Transport
 
     transport = Transport(sock)
     options = transport.get_security_options()

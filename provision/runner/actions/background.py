@@ -13,7 +13,6 @@ from provision.playbook.model import Task
 from provision.runner.actions.registry import ACTIONS
 from provision.runner.context import TaskContext
 from provision.runner.events import Polled
-from provision.runner.foreign.call import result_of
 from provision.runner.keywords import render_number
 from provision.runner.outcome import Result, add_lines
 
@@ -69,6 +68,8 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
         return result
     # The job was a foreign module, whose result is in its output.
     job = {name: value for name, value in result.items() if name not in _OUTPUT}
+    from provision.runner.foreign.call import result_of  # slow to import
+
     job.update({"stderr": result["module_stderr"], **result_of("the module", result)})
     add_lines(job)
     return job

@@ -1,0 +1,35 @@
+"""Load Invoke when it is first used, with importlib's LazyLoader.
+
+Paramiko imports Invoke, which takes a tenth of a short playbook run. Only ``raw`` tasks and
+``Match exec`` in an ssh_config use it. The command line calls `defer`; other programs that import
+provision are not affected.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from importlib.machinery import ModuleSpec, PathFinder
+from importlib.util import LazyLoader
+
+_lock = threading.Lock()
+
+
+class _Finder:
+    def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name) if name == "invoke" else None
+        if spec is not None and spec.loader is not None:
+            spec.loader = LazyLoader(spec.loader)
+        return spec
+
+
+def defer() -> None:
+    """Make ``import invoke`` lazy in this process."""
+    sys.meta_path.insert(0, _Finder())
+
+
+def load() -> None:
+    """Load Invoke. Call this before using it: LazyLoader is not thread-safe on Python 3.11."""
+    with _lock:
+        import paramiko  # noqa: F401 - its own import of Invoke must not run at the same time
+        from invoke import run  # noqa: F401
