@@ -13,11 +13,13 @@ FAST_TESTS := $(addprefix tests/unit/,cli compose inventory playbook report temp
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
-NODE_WORKERS := 4
+NODE_WORKERS := 5
 VMS := 3
 VM_TESTS := tests/vm
 # Run a command with access to the Docker Engine, even if the user joined its group after the login.
 WITH_ENGINE := $(PYTHON) provision/cli/docker_group.py
+# The tests of a file share a cluster. Short files come last, so that no worker is idle at the end.
+PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist loadfile --no-loadscope-reorder -q --durations=20
 
 # Programs that start often need cached byte code.
 unexport PYTHONDONTWRITEBYTECODE
@@ -47,7 +49,7 @@ down: ## Remove the cluster of `make demo`
 
 test: test-prerequisites ## Run everything that CI runs
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
-	$(MAKE) unit integration
+	$(PYTEST_ON_NODES) tests/integration tests/compat tests/unit
 
 lint: $(VENV)/.installed ## Check formatting, types, import layers, security and documentation
 	$(VENV)/bin/ruff format --check .
@@ -78,7 +80,7 @@ node-image: test-prerequisites
 	$(PROVISION) image bake
 
 integration: node-image ## Run the tests on real nodes
-	$(WITH_ENGINE) $(PYTHON) -m pytest tests/integration -n $(NODE_WORKERS) --dist loadfile --no-loadscope-reorder -q --durations=20
+	$(PYTEST_ON_NODES) tests/integration
 
 test-ordinary: ## Run `make demo` as an ordinary user in a plain Debian VM; an hour without KVM
 	@scripts/prerequisites --vm

@@ -4,6 +4,7 @@
 set -eu
 
 # Docker must not start before the install playbook has written the node's own certificate.
+systemctl stop docker.socket docker.service containerd.service
 systemctl disable --quiet --no-reload docker.socket docker.service
 
 # Keys, certificates and authorized SSH keys.

@@ -39,6 +39,8 @@ UseDNS no
 MaxStartups 100:30:200
 MaxSessions 100
 CONF
+# Each login would start several programs to generate a message of the day.
+sed -i '/pam_motd.*dynamic/d' /etc/pam.d/sshd
 
 # Docker 20.10 starts a dozen copies of itself for a container's networks, and each spends a third
 # of its time collecting garbage. Containers do not inherit the variable.

@@ -70,10 +70,10 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
         # With --dpkgopt, mmdebstrap would start a slow filter for each essential package.
         f"--extract-hook={upload('dpkg.cfg', '/etc/dpkg/dpkg.cfg.d/provision')}",
         f"--essential-hook={_SKIP_HOST_KEY}",
-        '--customize-hook=rm "$1/decompress-packages" "$1/etc/apt/apt.conf.d/decompress"',
         f"--customize-hook=copy-in {shlex.quote(str(init))} /usr/local/sbin",
         # The text instead of the file: without root, the hook's user may not be able to read it.
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(setup.read_text(encoding="utf-8"))}',
+        '--customize-hook=rm "$1/decompress-packages" "$1/etc/apt/apt.conf.d/decompress"',
         *(f"--aptopt={option}" for option in apt_options()),
     ]
     if release == "bookworm":

@@ -82,7 +82,8 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
 
 def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
     from cryptography.exceptions import UnsupportedAlgorithm
-    from paramiko import PasswordRequiredException, PKey, SSHException, UnknownKeyType
+    from paramiko import PasswordRequiredException, PKey, SSHException
+    from paramiko.pkey import UnknownKeyType
 
     # The type stubs expect str, but the function expects bytes.
     passphrases: list[Any] = [None, password.encode()] if password else [None]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import venv
@@ -44,11 +45,25 @@ def _install() -> Path:
     HERE.mkdir(exist_ok=True)
     with file_lock(HERE / ".lock", lambda holder: None):
         if not marker.exists() or marker.read_text() != requirements:
-            venv.create(HERE, with_pip=True)
-            python = str(HERE / "bin" / "python")
-            pip = [python, "-m", "pip", "--disable-pip-version-check", "--quiet"]
-            # Compiling all collections takes a minute, and tests use few of them.
-            install = [*pip, "install", "--no-compile", *REQUIREMENTS]
-            subprocess.run(install, check=True, stdout=sys.stderr)
+            venv.create(HERE)
+            # uv takes a tenth of pip's time for the many files of the collections.
+            install = [
+                sys.executable,
+                "-m",
+                "uv",
+                "pip",
+                "install",
+                "--quiet",
+                "--python",
+                str(HERE),
+            ]
+            subprocess.run([*install, *REQUIREMENTS], env=_index_of_pip() | os.environ, check=True)
             marker.write_text(requirements)
     return HERE
+
+
+def _index_of_pip() -> dict[str, str]:
+    """Return uv's variable for the package index in pip's configuration, which uv does not read."""
+    command = [sys.executable, "-m", "pip", "config", "list"]
+    urls = re.findall(r"\.index-url='(.+)'", subprocess.check_output(command, text=True))
+    return {"UV_DEFAULT_INDEX": urls[0]} if urls else {}

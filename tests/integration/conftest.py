@@ -51,7 +51,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         ranks = (
             number for number, part in enumerate(LONGEST_FIRST) if f"/integration/{part}" in path
         )
-        return next(ranks, len(LONGEST_FIRST))
+        return next(ranks, len(LONGEST_FIRST) + ("/tests/compat/" not in path))
 
     items.sort(key=rank)
 

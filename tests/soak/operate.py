@@ -74,7 +74,7 @@ def recover(soak: SoakCluster, *, heals: bool = False) -> list[str]:
         if status["healthy"]:
             return commands
         if time.monotonic() < deadline:
-            time.sleep(2)
+            time.sleep(4)
             continue
         if len(commands) == MOST_COMMANDS:
             raise SoakFailure(f"not healthy after {', '.join(commands)}")

@@ -27,7 +27,14 @@ SOURCES = ("auto", "registry", "mmdebstrap")
 
 # Timeout in seconds for reaching the registry. It is short, because there may be no registry.
 _REGISTRY_TIMEOUT = 3
-_RECIPE = ("Dockerfile", "dpkg.cfg", "packages.txt", "provision-node-init", "setup.sh")
+_RECIPE = (
+    "Dockerfile",
+    "decompress-packages",
+    "dpkg.cfg",
+    "packages.txt",
+    "provision-node-init",
+    "setup.sh",
+)
 _ARCHITECTURES = {"amd64": "x86_64", "arm64": "aarch64"}
 """Maps the names that Podman and macOS use to those of Docker and Linux."""
 _CONFIGURATION = ("ENV", "LABEL", "ENTRYPOINT", "CMD")

@@ -86,6 +86,7 @@ class CommandLine:
                 assert result.returncode == 0
                 return status
             assert time.monotonic() < deadline, result.stdout
+            time.sleep(3)
 
 
 @pytest.fixture(scope="module")

@@ -82,7 +82,7 @@ _POSTINST = """#!/bin/sh
 set -e
 getent group docker >/dev/null || groupadd --system docker
 systemctl daemon-reload
-for unit in {units}; do systemctl enable -q "$unit"; systemctl start "$unit"; done
+for unit in {units}; do systemctl enable -q "$unit"; deb-systemd-invoke start "$unit"; done
 """
 
 

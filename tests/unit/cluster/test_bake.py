@@ -35,7 +35,7 @@ def test_every_setting_that_installing_tasks_read_chooses_the_image(role: str) -
     settings = yaml.safe_load((folder / "defaults" / "main.yml").read_text())
     used = settings.keys() & set(re.findall(r"\w+", tasks))
     assert f"{role}_source" in used
-    assert used <= set(SOFTWARE_VARIABLES)
+    assert used <= {*SOFTWARE_VARIABLES, "docker_start"}  # `bake` always sets it to false
 
 
 def test_variables_that_are_only_configuration_do_not_enter_an_image() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import shutil
 import subprocess
@@ -72,3 +73,26 @@ def test_the_image_name_depends_on_the_registry(
     monkeypatch.setenv("PROVISION_REGISTRY", "registry.example/hub/")
     assert base_image("bookworm") == "registry.example/hub/debian:bookworm"
     assert image_name("bookworm", recipe, MIRROR) != default
+
+
+def test_a_decompressed_package_has_the_same_content(recipe: Path, tmp_path: Path) -> None:
+    source = tmp_path / "source"
+    (source / "DEBIAN").mkdir(parents=True)
+    (source / "DEBIAN" / "control").write_text("Package: sample\nVersion: 1\nArchitecture: all\n")
+    (source / "data").write_bytes(os.urandom(300_000))
+    in_mirror = tmp_path / "sample.deb"
+    subprocess.run(["dpkg-deb", "--nocheck", "--build", source, in_mirror], check=True)
+    compressed = in_mirror.read_bytes()
+    downloaded = tmp_path / "new root/var/cache/apt/archives/sample.deb"
+    downloaded.parent.mkdir(parents=True)
+    downloaded.write_bytes(compressed)
+
+    paths = f"{downloaded}\n{in_mirror}\n"
+    subprocess.run(["sh", recipe / "decompress-packages"], input=paths, text=True, check=True)
+
+    assert in_mirror.read_bytes() == compressed
+    assert list(downloaded.parent.iterdir()) == [downloaded]
+    for option in ("--ctrl-tarfile", "--fsys-tarfile"):
+        archive = subprocess.check_output(["dpkg-deb", option, in_mirror])
+        assert archive in downloaded.read_bytes()
+        assert subprocess.check_output(["dpkg-deb", option, downloaded]) == archive
