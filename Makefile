@@ -13,7 +13,7 @@ FAST_TESTS := $(addprefix tests/unit/,cli compose inventory playbook report temp
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
-NODE_WORKERS := 5
+NODE_WORKERS := 4
 VMS := 3
 VM_TESTS := tests/vm
 # Run a command with access to the Docker Engine, even if the user joined its group after the login.

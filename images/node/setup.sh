@@ -42,10 +42,14 @@ CONF
 # Each login would start several programs to generate a message of the day.
 sed -i '/pam_motd.*dynamic/d' /etc/pam.d/sshd
 
+# Consul and Docker often sleep for microseconds. With coarser timers, idle nodes use a fifth less CPU.
+for service in consul docker; do
+    mkdir -p "/usr/lib/systemd/system/$service.service.d"
+    printf '[Service]\nTimerSlackNSec=1ms\n' > "/usr/lib/systemd/system/$service.service.d/provision.conf"
+done
 # Docker 20.10 starts a dozen copies of itself for a container's networks, and each spends a third
 # of its time collecting garbage. Containers do not inherit the variable.
-mkdir -p /usr/lib/systemd/system/docker.service.d
-printf '[Service]\nEnvironment=GOGC=400\n' > /usr/lib/systemd/system/docker.service.d/provision.conf
+echo Environment=GOGC=400 >> /usr/lib/systemd/system/docker.service.d/provision.conf
 
 # The first packages were unpacked before dpkg.cfg could exclude these files.
 rm -rf /usr/share/locale/*/LC_* /usr/share/doc/*/changelog*

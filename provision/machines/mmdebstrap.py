@@ -62,7 +62,8 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
 
     command = [
         "mmdebstrap",
-        "--variant=minbase",
+        "--variant=essential",
+        "--include=apt,tzdata",
         "--format=tar",
         f"--include={','.join(packages(recipe))}",
         f"--setup-hook={upload('decompress-packages', '/decompress-packages')}",
