@@ -17,6 +17,7 @@ REQUIREMENTS = (
     "ansible-core>=2.19,<2.20",
     "ansible>=12,<13",  # the collections
     "ansible-lint>=25",
+    "mitogen>=0.3.30",
     "passlib",
     "jmespath",
     "netaddr",

@@ -20,6 +20,28 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
 PLAYBOOKS = [resource("playbooks", name) for name in ("site.yml", "monitoring.yml")]
 
 
+def run_ansible(cluster: CommandLine, name: str, *arguments: str | Path, strategy: str) -> str:
+    """Run one of Ansible's programs with the cluster's inventory, and return its output."""
+    program = ansible_venv.program(name)
+    (plugins,) = program.parents[1].glob("lib/*/site-packages/ansible_mitogen/plugins/strategy")
+    result = subprocess.run(
+        [program, "-i", cluster.state / "inventory.yml", *arguments],
+        env=dict(
+            os.environ,
+            ANSIBLE_HOME=str(cluster.folder / "ansible"),
+            ANSIBLE_NOCOLOR="1",
+            ANSIBLE_STRATEGY=strategy,
+            ANSIBLE_STRATEGY_PLUGINS=str(plugins),
+        ),
+        cwd=cluster.folder,
+        capture_output=True,
+        text=True,
+        timeout=1200,
+    )
+    assert result.returncode == 0, result.stdout[-6000:] + result.stderr[-3000:]
+    return result.stdout
+
+
 def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path: Path) -> None:
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     # Two nodes suffice for all roles: a manager and Consul server, and a worker and Consul client.
@@ -28,29 +50,17 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         cluster.run("up", *options, "--no-install")
         variables = cluster.state / "group_vars" / "all" / "monitoring.yml"
         variables.write_text(f"monitoring: true\nmonitoring_host: {cluster.node(1)}\n")
-        ansible = subprocess.run(
-            [
-                ansible_venv.program("ansible-playbook"),
-                *("-i", cluster.state / "inventory.yml"),
-                *("-e", "docker_python_sdk=true"),
-                *PLAYBOOKS,
-            ],
-            env=dict(
-                os.environ,
-                ANSIBLE_HOME=str(tmp_path / "ansible"),
-                ANSIBLE_NOCOLOR="1",
-                ANSIBLE_PIPELINING="1",
-            ),
-            cwd=tmp_path,
-            capture_output=True,
-            text=True,
-            timeout=1200,
-        )
-        assert ansible.returncode == 0, ansible.stdout[-6000:] + ansible.stderr[-3000:]
+        # Ansible's own SSH connection has to work with the inventory. The apt module also
+        # installs python3-apt here, which it cannot do under Mitogen.
+        apt = ("--become", "-m", "apt", "-a", "name=apt")
+        run_ansible(cluster, "ansible", "all", *apt, strategy="linear")
+        # Mitogen runs the same modules, but does not start Python again for each task.
+        arguments = ("-e", "docker_python_sdk=true", *PLAYBOOKS)
+        output = run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
         # monitoring.yml configures Docker and Consul again, and finds nothing to change.
         second = re.search(
             r"\nPLAY \[Configure Docker.*?(?=\nPLAY \[Export metrics)",
-            ansible.stdout,
+            output,
             re.DOTALL,
         )
         assert second

@@ -60,7 +60,7 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
     programs.mkdir()
     manage = programs / "VBoxManage"
     program = Path(__file__).with_name("vboxmanage.py")
-    manage.write_text(f'#!/bin/sh\nexec "{sys.executable}" -I "{program}" "$@"\n')
+    manage.write_text(f'#!/bin/sh\nexec "{sys.executable}" -I -S "{program}" "$@"\n')
     manage.chmod(0o755)
     host = VirtualBox(
         folder,
