@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+import time
 import uuid
 from pathlib import Path
 
@@ -12,7 +13,7 @@ import pytest
 
 from provision.resources import resource
 from tests.compat import ansible_venv
-from tests.integration.cluster.conftest import CommandLine
+from tests.integration.cluster.conftest import PATIENCE, CommandLine
 from tests.integration.command_line import changes
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
@@ -68,8 +69,11 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         assert changes(cluster.run("bootstrap").stdout) == 0
         again = cluster.run("play", str(PLAYBOOKS[1])).stdout
         assert set(re.findall(r"changed=(\d+)", again)) == {"0"}
-        cluster.run("monitoring", "status")
         assert not any(cluster.verify().values())
+        deadline = time.monotonic() + PATIENCE  # for Prometheus's first scrape
+        while (status := cluster.run("monitoring", "status", expect=None)).returncode:
+            assert time.monotonic() < deadline, status.stdout + status.stderr
+            time.sleep(3)
     finally:
         if cluster.state.exists():
             cluster.run("down", "--yes", expect=None)
