@@ -56,6 +56,8 @@ rm -rf /usr/share/locale/*/LC_* /usr/share/doc/*/changelog*
 find /usr/share/man -name '*.gz' -delete
 
 cat > /etc/apt/apt.conf.d/90provision <<'CONF'
+// gzip is a third larger than xz, but three times faster to decompress.
+Acquire::CompressionTypes::Order:: "gz";
 Acquire::Languages "none";
 Acquire::Retries "3";
 DPkg::Lock::Timeout "120";

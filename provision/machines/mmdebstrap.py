@@ -42,6 +42,7 @@ _SKIP_HOST_KEY = 'mkdir -p "$1/etc/ssh" && touch "$1/etc/ssh/ssh_host_rsa_key"'
 # apt runs the script outside the new root for the essential packages, and inside for the others.
 _DECOMPRESS = """
 cat > "$1/etc/apt/apt.conf.d/decompress" <<END
+Acquire::CompressionTypes::Order:: "gz";
 DPkg::Pre-Install-Pkgs { "cd '$1' 2>/dev/null || cd /; sh ./decompress-packages"; };
 END
 """
@@ -62,8 +63,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
 
     command = [
         "mmdebstrap",
-        "--variant=essential",
-        "--include=apt,tzdata",
+        "--variant=minbase",
         "--format=tar",
         f"--include={','.join(packages(recipe))}",
         f"--setup-hook={upload('decompress-packages', '/decompress-packages')}",

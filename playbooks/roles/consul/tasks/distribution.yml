@@ -12,7 +12,13 @@
   failed_when: false
   check_mode: false
 
-- name: Add Debian bullseye for this one package
+- name: Install the package
+  ansible.builtin.apt:
+    name: consul
+    install_recommends: false
+  when: consul_package_exists
+
+- name: Install the package of Debian bullseye
   when: not consul_package_exists
   block:
     # The node may use any mirror.
@@ -33,48 +39,30 @@
           Set consul_release_url to a mirror of HashiCorp's releases, or set consul_file and consul_source: file
         quiet: true
 
-    - name: Allow only Consul from bullseye
-      ansible.builtin.copy:
-        content: |
-          Package: *
-          Pin: release n=bullseye
-          Pin-Priority: -1
-
-          Package: consul
-          Pin: release n=bullseye
-          Pin-Priority: 500
-        dest: /etc/apt/preferences.d/consul
-        owner: root
-        group: root
-        mode: "0644"
-
-    - name: Add bullseye
-      ansible.builtin.copy:
-        content: "deb {{ (consul_mirrors.stdout_lines | select('match', '^main ') | first).split() | last }} bullseye main\n"
-        dest: /etc/apt/sources.list.d/consul.list
-        owner: root
-        group: root
-        mode: "0644"
-
-    # The apt module cannot update a single list. apt's cache would contain only this list, so it is not built.
-    - name: Update bullseye's package list # noqa: command-instead-of-module
-      ansible.builtin.command: >-
-        apt-get update -o Dir::Etc::SourceList=sources.list.d/consul.list
-        -o Dir::Etc::SourceParts=- -o APT::Get::List-Cleanup=0 -o pkgCacheFile::Generate=0
+    # apt gets separate sources and lists, so that no other package ever comes from bullseye.
+    - name: Download the package
+      ansible.builtin.shell: |
+        set -eu
+        rm -rf /var/cache/consul-package
+        mkdir -p /var/cache/consul-package/lists/partial
+        cd /var/cache/consul-package
+        echo deb {{ consul_mirror | quote }} bullseye main > sources.list
+        options="-o Dir::Etc::SourceList=$PWD/sources.list -o Dir::Etc::SourceParts=-"
+        options="$options -o Dir::State::Lists=$PWD/lists -o Dir::Cache=$PWD"
+        apt-get $options update
+        apt-get $options download consul
+        mv consul_*.deb consul.deb
+      vars:
+        consul_mirror: "{{ (consul_mirrors.stdout_lines | select('match', '^main ') | first).split() | last }}"
       changed_when: true
 
-- name: Install the package
-  ansible.builtin.apt:
-    name: consul
-    install_recommends: false
-  when: not ansible_check_mode or consul_package_exists
+    - name: Install the downloaded package
+      ansible.builtin.apt:
+        deb: /var/cache/consul-package/consul.deb
+        install_recommends: false
+      when: not ansible_check_mode
 
-# Every later `apt-get update` would take twice as long, and fail when mirrors no longer have bullseye.
-- name: Remove bullseye
-  ansible.builtin.file:
-    path: "{{ item }}"
-    state: absent
-  loop:
-    - /etc/apt/sources.list.d/consul.list
-    - /etc/apt/preferences.d/consul
-  when: not consul_package_exists
+    - name: Remove the download
+      ansible.builtin.file:
+        path: /var/cache/consul-package
+        state: absent
