@@ -5,6 +5,7 @@ set -eu
 
 chown root:root /usr/local/sbin/provision-node-init
 chmod 0755 /usr/local/sbin/provision-node-init
+chmod 0644 /etc/dpkg/dpkg.cfg.d/provision
 
 # Docker's Debian image prevents services from starting when they are installed, and deletes
 # downloaded packages.

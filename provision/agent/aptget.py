@@ -30,6 +30,7 @@ _LOCKS = (
 )
 _INSTALL_COMMANDS = ("install", "build-dep", "upgrade", "dist-upgrade")
 _POLICY_RC_FILE = "/usr/sbin/policy-rc.d"
+_POLICY_RC_HEADER = b"#!/bin/sh\n# Temporary file of provision's apt module.\n"
 # Not compiled in advance: a task whose packages are installed needs none of them.
 _LOCK_ERROR = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
 _ERROR_LINE = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch"
@@ -225,21 +226,27 @@ def temporary_policy_rc(status: Optional[int]) -> Iterator[None]:
     if status is None:
         yield
         return
-    previous = None
+    _restore_policy_rc()
     if os.path.lexists(_POLICY_RC_FILE):
-        previous = _POLICY_RC_FILE + ".provision"
-        os.rename(_POLICY_RC_FILE, previous)
+        os.rename(_POLICY_RC_FILE, _POLICY_RC_FILE + ".provision")
     try:
         handle = os.open(_POLICY_RC_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755)
-        os.write(handle, f"#!/bin/sh\nexit {int(status)}\n".encode())
+        os.write(handle, _POLICY_RC_HEADER + b"exit %d\n" % status)
         os.fchmod(handle, 0o755)  # nosec B103 # programs run it
         os.close(handle)
         yield
     finally:
-        if os.path.lexists(_POLICY_RC_FILE):
-            os.unlink(_POLICY_RC_FILE)
-        if previous:
-            os.rename(previous, _POLICY_RC_FILE)
+        _restore_policy_rc()
+
+
+def _restore_policy_rc() -> None:
+    """Replace a temporary policy-rc.d with the original, also after a task was killed."""
+    with suppress(FileNotFoundError), open(_POLICY_RC_FILE, "rb") as file:
+        if not file.read().startswith(_POLICY_RC_HEADER):
+            return
+        os.unlink(_POLICY_RC_FILE)
+    with suppress(FileNotFoundError):
+        os.rename(_POLICY_RC_FILE + ".provision", _POLICY_RC_FILE)
 
 
 def known_names(task: ModuleTask) -> List[str]:

@@ -47,24 +47,15 @@ def _install() -> Path:
     with file_lock(HERE / ".lock", lambda holder: None):
         if not marker.exists() or marker.read_text() != requirements:
             venv.create(HERE)
-            # uv takes a tenth of pip's time for the many files of the collections.
-            install = [
-                sys.executable,
-                "-m",
-                "uv",
-                "pip",
-                "install",
-                "--quiet",
-                "--python",
-                str(HERE),
-            ]
-            subprocess.run([*install, *REQUIREMENTS], env=_index_of_pip() | os.environ, check=True)
+            # uv takes a tenth of pip's time, but ignores pip's configuration.
+            uv = [sys.executable, "-m", "uv", "pip", "install", "--quiet", "--python", str(HERE)]
+            if _pip_has_own_index() or subprocess.run([*uv, *REQUIREMENTS]).returncode:
+                pip = [sys.executable, "-m", "pip", "--python", str(HERE), "install", "--quiet"]
+                subprocess.run([*pip, "--no-compile", *REQUIREMENTS], check=True)
             marker.write_text(requirements)
     return HERE
 
 
-def _index_of_pip() -> dict[str, str]:
-    """Return uv's variable for the package index in pip's configuration, which uv does not read."""
-    command = [sys.executable, "-m", "pip", "config", "list"]
-    urls = re.findall(r"\.index-url='(.+)'", subprocess.check_output(command, text=True))
-    return {"UV_DEFAULT_INDEX": urls[0]} if urls else {}
+def _pip_has_own_index() -> bool:
+    settings = subprocess.check_output([sys.executable, "-m", "pip", "config", "list"], text=True)
+    return bool(re.search(r"\.(index-url|no-index|proxy)=", settings))

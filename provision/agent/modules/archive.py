@@ -101,6 +101,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     members = _members(existing, root, dest, args["exclusion_patterns"] or [])
     if args["remove"] and os.path.isfile(dest) and all(_is_folder(path) for path, _ in members):
         # An earlier run has removed the files, so the archive is their only copy.
+        result["changed"] = permissions.apply(dest, args, task.check).changed
         return {**file_info.describe(dest), **result, "dest_state": "archive"}
     folders = args["format"] != "zip"
     result["archived"] = [path for path, _ in members if folders or not os.path.isdir(path)]
@@ -230,4 +231,7 @@ def _remove(task: ModuleTask, paths: List[str], archived: Set[str]) -> None:
                     continue
             safe_path.remove(path)
         except OSError as error:
-            raise task.fail(f"archived, but cannot remove {path}: {error.strerror}") from None
+            raise task.fail(
+                f"archived, but cannot remove {path}: {error.strerror}. Move the archive before "
+                "you run the task again, because a new one would lack the removed files"
+            ) from None

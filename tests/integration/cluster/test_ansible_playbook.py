@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
 PLAYBOOKS = [resource("playbooks", name) for name in ("site.yml", "monitoring.yml")]
 
 
-def run_ansible(cluster: CommandLine, name: str, *arguments: str | Path, strategy: str) -> str:
+def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str) -> str:
     """Run one of Ansible's programs with the cluster's inventory, and return its output."""
     program = ansible_venv.program(name)
     (plugins,) = program.parents[1].glob("lib/*/site-packages/ansible_mitogen/plugins/strategy")
@@ -56,7 +56,7 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         apt = ("--become", "-m", "apt", "-a", "name=apt")
         run_ansible(cluster, "ansible", "all", *apt, strategy="linear")
         # Mitogen runs the same modules, but does not start Python again for each task.
-        arguments = ("-e", "docker_python_sdk=true", *PLAYBOOKS)
+        arguments = ("-e", "docker_python_sdk=true", *map(str, PLAYBOOKS))
         output = run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
         # monitoring.yml configures Docker and Consul again, and finds nothing to change.
         second = re.search(

@@ -26,7 +26,7 @@
       ansible.builtin.command: >-
         apt-get indextargets --format '$(COMPONENT) $(REPO_URI)' 'Identifier: Packages'
       register: consul_mirrors
-      changed_when: false
+      changed_when: ansible_check_mode  # reports the installation, which check mode skips
       check_mode: false
 
     - name: Check that apt uses a Debian mirror
