@@ -48,7 +48,17 @@ def _install() -> Path:
         if not marker.exists() or marker.read_text() != requirements:
             venv.create(HERE)
             # uv takes a tenth of pip's time, but ignores pip's configuration.
-            uv = [sys.executable, "-m", "uv", "pip", "install", "--quiet", "--python", str(HERE)]
+            uv = [
+                sys.executable,
+                "-m",
+                "uv",
+                "pip",
+                "install",
+                "-q",
+                "--system-certs",
+                "-p",
+                str(HERE),
+            ]
             if _pip_has_own_index() or subprocess.run([*uv, *REQUIREMENTS]).returncode:
                 pip = [sys.executable, "-m", "pip", "--python", str(HERE), "install", "--quiet"]
                 subprocess.run([*pip, "--no-compile", *REQUIREMENTS], check=True)
