@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.machines import capabilities
 from tests.integration.command_line import provision
 from tests.integration.conftest import image_with_docker
 
@@ -62,6 +63,7 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
     program = Path(__file__).with_name("vboxmanage.py")
     manage.write_text(f'#!/bin/sh\nexec "{sys.executable}" -I -S "{program}" "$@"\n')
     manage.chmod(0o755)
+    mask = capabilities.engine_bounding_mask()
     host = VirtualBox(
         folder,
         f"v{secrets.token_hex(3)}",
@@ -70,6 +72,7 @@ def virtualbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VirtualBox]
             "VAGRANT_HOME": str(folder / "vagrant"),
             "VBOX_USER_HOME": str(folder / "VirtualBox"),
             "VBOX_GUEST_IMAGE": image_with_docker(),
+            "VBOX_GUEST_CAPABILITIES": " ".join(capabilities.names(-1 if mask is None else mask)),
         },
     )
     try:

@@ -12,6 +12,10 @@ option. Each machine is a system container behind the forwarded ports:
 Environment:
     VBOX_USER_HOME: the folder of the registry, as for VirtualBox.
     VBOX_GUEST_IMAGE: the Docker image that machines run.
+    VBOX_GUEST_CAPABILITIES: the Linux capabilities of machines, separated by spaces.
+
+Vagrant starts this program hundreds of times, so it runs with ``python -S`` and can import only the
+standard library.
 
 Command reference: https://www.virtualbox.org/manual/ch08.html
 """
@@ -35,6 +39,7 @@ VERSION = "7.0.20r163906"
 HOME = Path(os.environ["VBOX_USER_HOME"])
 REGISTRY = HOME / "registry.json"
 LABEL = "provision.test.virtualbox"
+IMAGES = Path(__file__).parents[3] / "images"
 
 # Settings of Vagrant that this program stores but does not apply.
 SETTINGS = {
@@ -322,7 +327,7 @@ def startvm(content: dict[str, Any], arguments: list[str]) -> None:
     docker("start", identity)
     for network in networks:  # Connected after the start, the network becomes eth1.
         docker("network", "connect", f"{LABEL}.{network}", identity)
-    key = (Path(__file__).parents[3] / "images" / "box" / "vagrant.pub").read_text().strip()
+    key = (IMAGES / "box" / "vagrant.pub").read_text().strip()
     docker("exec", "-e", f"KEY={key}", identity, "sh", "-c", GUEST_SETUP)
     address = docker("inspect", "-f", "{{.NetworkSettings.Networks.bridge.IPAddress}}", identity)
     headless = Path(__file__).with_name("vboxheadless.py")
@@ -339,9 +344,6 @@ def startvm(content: dict[str, Any], arguments: list[str]) -> None:
 
 def create_guest(machine: Machine) -> None:
     """Create a container in which systemd and dockerd can run."""
-    from provision.machines import capabilities
-
-    mask = capabilities.engine_bounding_mask()
     settings = machine["settings"]
     docker(
         *("create", "--name", machine["id"], "--hostname", "localhost", "--tty"),
@@ -349,8 +351,8 @@ def create_guest(machine: Machine) -> None:
         *("--stop-signal", "SIGRTMIN+3", "--tmpfs", "/run:exec", "--tmpfs", "/tmp:exec"),
         *("--memory", f"{settings['memory']}m", "--cpus", settings["cpus"]),
         *("--volume", "/var/lib/docker", "--volume", "/var/lib/containerd"),
-        *(f"--cap-add={name}" for name in capabilities.names(-1 if mask is None else mask)),
-        *("--security-opt", f"seccomp={capabilities.seccomp_profile()}"),
+        *(f"--cap-add={name}" for name in os.environ["VBOX_GUEST_CAPABILITIES"].split()),
+        *("--security-opt", f"seccomp={IMAGES / 'seccomp.json'}"),
         *("--security-opt", "apparmor=unconfined", "--security-opt", "systempaths=unconfined"),
         *("--device-cgroup-rule", "a *:* rwm", os.environ["VBOX_GUEST_IMAGE"]),
     )
