@@ -49,7 +49,9 @@
         echo deb {{ consul_mirror | quote }} bullseye main > sources.list
         options="-o Dir::Etc::SourceList=$PWD/sources.list -o Dir::Etc::SourceParts=-"
         options="$options -o Dir::State::Lists=$PWD/lists -o Dir::Cache=$PWD"
-        apt-get $options update
+        apt-get $options -o Acquire::GzipIndexes=false -o pkgCacheFile::Generate=false update
+        # Keep only Consul in the verified list, because apt takes seconds to index all packages.
+        sed -i -n '/^Package: consul$/,/^$/p' lists/*_Packages
         apt-get $options download consul
         mv consul_*.deb consul.deb
       vars:
