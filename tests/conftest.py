@@ -7,6 +7,8 @@ import shutil
 import tempfile
 
 import pytest
+from xdist.remote import Producer
+from xdist.scheduler import LoadFileScheduling
 
 from tests.examples import register_profiles
 
@@ -19,6 +21,19 @@ os.environ["XDG_STATE_HOME"] = STATE
 
 def pytest_unconfigure() -> None:
     shutil.rmtree(STATE, ignore_errors=True)
+
+
+class SharedNodesScheduling(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
+    """Run each file on one worker, and also the folder whose files share their nodes."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        folder = "tests/integration/docker_modules/"
+        return folder if nodeid.startswith(folder) else nodeid.partition("::")[0]
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> LoadFileScheduling | None:
+    return SharedNodesScheduling(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

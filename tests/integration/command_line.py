@@ -10,9 +10,6 @@ from pathlib import Path
 
 from tests import forked
 
-SSH = ("ssh", "-o", "KexAlgorithms=curve25519-sha256")
-"""The OpenSSH client. Its default key exchange takes six times as much CPU time."""
-
 
 def provision(
     *arguments: str,

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import secrets
+import shutil
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -34,6 +35,7 @@ LONGEST_FIRST = (
     "drills/",
     "swarm/",
     "workloads/",
+    "docker_modules/",
     "cluster/test_main_job",
     "machine_commands/",
     "machines/test_remote_engine",
@@ -67,6 +69,18 @@ def pytest_runtest_makereport(
             if isinstance(value, CommandLine):
                 report.sections.append(("journals of the nodes", journals(f"{value.cluster}-")))
     return report
+
+
+@pytest.fixture(scope="package", autouse=True)
+def fast_key_exchange(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Make ``ssh`` use Curve25519. Its default key exchange takes six times as much CPU time."""
+    wrapper = tmp_path_factory.mktemp("bin") / "ssh"
+    ssh = shutil.which("ssh")
+    wrapper.write_text(f'#!/bin/sh\nexec {ssh} -o KexAlgorithms=curve25519-sha256 "$@"\n')
+    wrapper.chmod(0o755)
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("PATH", str(wrapper.parent), prepend=os.pathsep)
+        yield
 
 
 @dataclass(frozen=True)

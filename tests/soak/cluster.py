@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING
 from provision.cluster.cluster import Cluster
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView
-from tests.integration.command_line import SSH, provision
+from tests.integration.command_line import provision
 
 if TYPE_CHECKING:
     from tests.soak.model import Kill
@@ -139,7 +139,7 @@ class SoakCluster:
             SoakFailure: the command failed.
         """
         config = self.open().store.ssh_config
-        return self.execute([*SSH, "-F", str(config), self.machine(number), command])
+        return self.execute(["ssh", "-F", str(config), self.machine(number), command])
 
     def read(self, number: int, file: str) -> bytes:
         """Return the content of a file on a node. The node's shell expands the file's name."""

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.integration.cluster.secret_search import ProcessLog
-from tests.integration.command_line import SSH, provision
+from tests.integration.command_line import provision
 
 PATIENCE = 300.0
 """Seconds until a cluster has to be healthy. Other tests may keep the machine busy."""
@@ -48,7 +48,7 @@ class CommandLine:
     def on(self, number: int, command: str, *, check: bool = True, timeout: float = 120) -> str:
         """Run a command on a node through the OpenSSH client, and return its output."""
         result = subprocess.run(
-            [*SSH, "-F", str(self.state / "ssh_config"), self.node(number), command],
+            ["ssh", "-F", str(self.state / "ssh_config"), self.node(number), command],
             capture_output=True,
             text=True,
             timeout=timeout,

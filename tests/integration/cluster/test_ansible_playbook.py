@@ -15,6 +15,7 @@ from provision.resources import resource
 from tests.compat import ansible_venv
 from tests.integration.cluster.conftest import PATIENCE, CommandLine
 from tests.integration.command_line import changes
+from tests.integration.conftest import image_with_docker
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
 
@@ -46,9 +47,11 @@ def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str)
 def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path: Path) -> None:
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     # Two nodes suffice for all roles: a manager and Consul server, and a worker and Consul client.
-    options = ("--nodes", "2", "--managers", "1", "--driver", "docker")
+    up = ("up", "--managers", "1", "--driver", "docker", "--no-install")
     try:
-        cluster.run("up", *options, "--no-install")
+        # Ansible installs the packages on the first node, and configures both nodes.
+        cluster.run(*up, "--nodes", "1")
+        cluster.run(*up, "--nodes", "2", "--image", image_with_docker())
         variables = cluster.state / "group_vars" / "all" / "monitoring.yml"
         variables.write_text(f"monitoring: true\nmonitoring_host: {cluster.node(1)}\n")
         # Ansible's own SSH connection has to work with the inventory. The apt module also

@@ -87,7 +87,7 @@ def _wait_for_output(process: subprocess.Popen[str], pattern: str) -> str:
     raise AssertionError("".join(lines))
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def dask() -> Iterator[DaskCluster]:
     """Provide a cluster of three workers. Tests that kill a worker add another one."""
     cluster = start(workers=3)

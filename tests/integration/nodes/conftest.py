@@ -17,9 +17,8 @@ from tests.integration.cluster.conftest import CommandLine
 # Add the previous release from the node's own mirror, and install only the Docker Engine from it.
 _INSTALL_OLDER_ENGINE = """
 set -e
-apt-get -qq update
-mirror=$(apt-get indextargets --format '$(COMPONENT) $(REPO_URI)' 'Identifier: Packages' |
-    sed -n 's/^main //p' | head -1)
+mirror=$(apt-get indextargets --no-release-info --format '$(COMPONENT) $(REPO_URI)' \\
+    'Identifier: Packages' | sed -n 's/^main //p' | head -1)
 echo "deb $mirror {suite} main" > /etc/apt/sources.list.d/older.list
 printf 'Package: *\\nPin: release n={suite}\\nPin-Priority: -1\\n' > /etc/apt/preferences.d/older
 apt-get -qq update
@@ -36,10 +35,13 @@ OLDER_ENGINES = {2: "bullseye", 3: "bookworm"}
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
     """Create and bootstrap three managers, and remove them after the tests."""
     cluster = CommandLine(tmp_path_factory.mktemp("workspace"), f"n{uuid.uuid4().hex[:6]}")
-    size = ("--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "docker")
-    releases = ("--node-release", "1=bullseye", "--node-release", f"{cluster.node(3)}=13")
+    size = ("--cpus", "1", "--memory", "1024", "--driver", "docker")
+    # tests/integration/cluster_store uses the same baked image.
+    first = ("--nodes", "1", "--node-release", "1=bullseye", "-e", "docker_source=distribution")
+    others = ("--nodes", "3", "--managers", "3", "--node-release", f"{cluster.node(3)}=13")
     try:
-        cluster.run("up", *size, *releases, "--no-install", timeout=1800)
+        cluster.run("up", *size, *first, timeout=1800)
+        cluster.run("up", *others, "--no-install", timeout=1800)
         with ThreadPoolExecutor(len(OLDER_ENGINES)) as pool:
             scripts = [
                 _INSTALL_OLDER_ENGINE.format(suite=suite) for suite in OLDER_ENGINES.values()

@@ -18,6 +18,7 @@ import docker
 import pytest
 
 from tests.integration.command_line import provision
+from tests.integration.conftest import image_with_docker
 
 PASSPHRASE = "correct horse battery"
 
@@ -108,9 +109,10 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedCluster]:
     try:
         with ThreadPoolExecutor(2) as pool:
             size = ("--driver", "docker", "--nodes", "1", "--cpus", "1")
+            server = ("--memory", "768", "--image", image_with_docker(), "--no-install")
             creations = [
                 pool.submit(shared.home.run, "up", *size, "--memory", "1024"),
-                pool.submit(shared.other.run, "up", *size, "--memory", "768", "--no-install"),
+                pool.submit(shared.other.run, "up", *size, *server),
             ]
             for creation in creations:
                 creation.result()
