@@ -5,6 +5,7 @@ from __future__ import annotations
 import grp
 import os
 import pwd
+import re
 import shlex
 import shutil
 import subprocess
@@ -23,6 +24,13 @@ Result = TypeVar("Result")
 
 _CHUNK = 1 << 18
 _MIN_MEMORY_FOR_TMPFS = 6 << 30
+
+_REMEDIES = {
+    "no space left|enough free space": "set TMPDIR to a folder with 1 GB of free space",
+    "chroot mode|subuid|newuidmap": "run `make prerequisites` in provision's checkout",
+    "failed to fetch": "check apt's mirror and the proxy in HTTP_PROXY",
+}
+"""Maps patterns in mmdebstrap's log to the actions that fix them."""
 
 # mmdebstrap mounts /dev/shm into its temporary folder, and could empty it after a failure if both
 # were the host's. The private file system also disappears if the build is killed.
@@ -142,13 +150,23 @@ def build_root(
     if process.returncode:
         if result is not None:
             discard(result)
+        log = "".join(f"\n  {line}" for line in tail)
         raise MachineError(
-            f"mmdebstrap failed with exit code {process.returncode}", hint="\n".join(tail)
+            f"cannot build the node image: mmdebstrap failed with exit code {process.returncode}",
+            hint=f"{_remedy(log)}; last log lines:{log}",
         )
     if refusal is not None:
         raise refusal
     assert result is not None
     return result
+
+
+def _remedy(log: str) -> str:
+    """Return the action that most likely fixes a failure of mmdebstrap."""
+    for pattern, remedy in _REMEDIES.items():
+        if re.search(pattern, log, re.IGNORECASE):
+            return f"{remedy}, then run the same command again"
+    return "run the same command again"
 
 
 def _in_memory(command: list[str]) -> list[str]:

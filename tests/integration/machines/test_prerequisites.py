@@ -1,4 +1,7 @@
-"""Run scripts/prerequisites on a fresh Debian 13 node, as users with and without sudo."""
+"""Run scripts/prerequisites on a fresh Debian 13 node, as users with and without sudo.
+
+The tests share the node and depend on their order.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from provision.machines.driver import MachineSpec
 from provision.resources import resource
 from tests.integration.conftest import Lab, new_lab, print_progress
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(300)]
 
 CHECKOUT = resource("pyproject.toml").parent
 FILES = (
@@ -53,8 +56,8 @@ class Host:
         if sudo:
             self.run(f"echo '{name} ALL=(ALL:ALL) NOPASSWD: ALL' >/etc/sudoers.d/{name}")
 
-    def prerequisites(self, user: str) -> subprocess.CompletedProcess[str]:
-        return self.run(f"su - {user} -c scripts/prerequisites")
+    def prerequisites(self, user: str, variables: str = "") -> subprocess.CompletedProcess[str]:
+        return self.run(f"su - {user} -c '{variables} scripts/prerequisites'")
 
     def engine_in_older_login(self, user: str) -> subprocess.CompletedProcess[str]:
         """Ask for the Engine's version in a login from before the user joined the group."""
@@ -97,3 +100,58 @@ def test_a_user_with_sudo_gets_a_running_engine_and_access_to_it(host: Host) -> 
     host.run("systemctl stop docker.socket docker")
     assert host.prerequisites("bob").returncode == 0
     assert host.engine_in_older_login("bob").returncode == 0
+
+
+def test_a_member_of_the_docker_group_needs_no_sudo(host: Host) -> None:
+    host.add_user("carol", sudo=False)
+    host.run("usermod -aG docker carol && sed -i /^carol:/d /etc/subuid /etc/subgid")
+    result = host.prerequisites("carol")
+    assert result.returncode == 0
+    assert "usermod --add-subuids" in result.stderr
+
+
+def test_a_user_of_a_remote_engine_can_create_user_namespaces(host: Host) -> None:
+    host.run("sed -i /^bob:/d /etc/subuid /etc/subgid")
+    assert host.prerequisites("bob", "DOCKER_HOST=tcp://192.0.2.1:2376").returncode == 0
+    assert host.run("su - bob -c 'unshare --map-auto --map-root-user true'").returncode == 0
+
+
+def test_a_system_without_apt_needs_no_mmdebstrap(host: Host) -> None:
+    host.run("cd /usr/bin && mv apt-get mmdebstrap /root")
+    try:
+        result = host.prerequisites("alice")
+    finally:
+        host.run("mv /root/apt-get /root/mmdebstrap /usr/bin")
+    assert (result.returncode, result.stderr) == (0, "")
+
+
+def test_an_unreachable_proxy_is_named_in_the_hint(host: Host) -> None:
+    host.run("dpkg --purge mmdebstrap && echo 'Acquire::Retries 0;' >/etc/apt/apt.conf.d/99once")
+    result = host.prerequisites("bob", "HTTP_PROXY=http://127.0.0.1:9")
+    assert result.returncode == 1
+    assert result.stderr.splitlines()[-1].startswith("hint: check the proxy in HTTP_PROXY")
+
+
+def test_the_next_run_completes_a_killed_installation(host: Host) -> None:
+    killer = "/var/lib/dpkg/info/killer.postinst"
+    host.run(
+        f"""
+        mkdir -p killer/DEBIAN
+        printf 'Package: killer\\nVersion: 1\\nArchitecture: all\\n' >killer/DEBIAN/control
+        printf '#!/bin/sh\\n: >{killer}; kill -9 $PPID\\n' >killer/DEBIAN/postinst
+        chmod 755 killer/DEBIAN/postinst
+        dpkg-deb --build killer && dpkg --install killer.deb
+        """
+    )
+    assert "dpkg was interrupted" in host.run("apt-get install -y mmdebstrap").stderr
+    assert host.prerequisites("bob").returncode == 0
+    assert host.run("mmdebstrap --version").returncode == 0
+
+
+def test_a_full_disk_is_named_in_the_error(host: Host) -> None:
+    host.run("mkdir /home/dave && mount -t tmpfs -o size=1m tmpfs /home/dave")
+    host.add_user("dave", sudo=True)
+    host.run("rm -r /home/dave/.venv")
+    result = host.prerequisites("dave")
+    assert result.returncode == 1
+    assert "error: creating .venv failed, and the disk of /home/dave is full" in result.stderr

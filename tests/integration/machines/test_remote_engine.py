@@ -21,7 +21,7 @@ from provision.machines.docker.publishing import choices
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import provision
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 
 @dataclass(frozen=True)

@@ -67,6 +67,22 @@ def test_an_image_from_an_incomplete_tar_is_discarded(script: Path) -> None:
     assert fake_import.discarded == [b"half"]
 
 
+@pytest.mark.parametrize(
+    ("line", "remedy"),
+    [
+        ("tar: ./usr/bin/perl: Cannot write: No space left on device", "set TMPDIR"),
+        ("E: unable to pick chroot mode automatically", "run `make prerequisites`"),
+        ("E: Failed to fetch http://mirror.example/InRelease", "check apt's mirror"),
+        ("E: an unknown problem", "run the same command again"),
+    ],
+)
+def test_the_hint_begins_with_the_remedy(script: Path, line: str, remedy: str) -> None:
+    script.write_text(f"#!/bin/sh\necho '{line}' >&2\nexit 1\n")
+    with pytest.raises(MachineError) as failed:
+        FakeImport().run()
+    assert (failed.value.hint or "").startswith(remedy)
+
+
 def test_an_error_of_mmdebstrap_has_priority_over_an_error_of_the_import(script: Path) -> None:
     script.write_text("#!/bin/sh\nprintf half\nexit 7\n")
     with pytest.raises(MachineError, match="exit code 7"):
