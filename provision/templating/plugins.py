@@ -34,6 +34,14 @@ Function = Callable[..., Any]
 _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
 _KINDS = ("action", "cache", "callback", "connection", "lookup", "module", "module_utils", "vars")
 """The kinds of plugins that ansible-core finds beside playbooks and in roles."""
+_FULL_NAMES = {
+    "json_query": "community.general.json_query",
+    **{
+        name: f"ansible.netcommon.{name}"
+        for name in "hwaddr ipaddr ipmath ipsubnet ipv4 ipv6 ipwrap macaddr nthhost".split()  # noqa: SIM905
+    },
+}
+"""Common filters whose short names ansible-core redirects to a collection."""
 _lock = threading.RLock()
 
 
@@ -143,7 +151,7 @@ PLUGINS = Plugins()
 
 def how_to_get(name: str) -> str | None:
     """Return a hint for an unknown filter, test or lookup."""
-    words = name.split(".")
+    words = _FULL_NAMES.get(name, name).split(".")
     if len(words) < 3 or name.startswith(("ansible.builtin.", "ansible.legacy.")):
         return None
     is_too_old = installed_ansible() and not _ansible_loaders()

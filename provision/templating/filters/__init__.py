@@ -1,4 +1,8 @@
-"""The filters by the names that templates use, with and without their collection."""
+"""The filters of ``ansible.builtin``, by their short and full names.
+
+Each module contains the filters for one kind of data. Filters of other collections come from the
+installed collection through ``provision.templating.plugins``.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +11,10 @@ from typing import Any
 
 from jinja2.filters import FILTERS as JINJA_FILTERS
 
-from provision.templating.filters.addresses import ADDRESSES
 from provision.templating.filters.basics import BASICS
 from provision.templating.filters.hashing import HASHING
 from provision.templating.filters.lists import LISTS
-from provision.templating.filters.mappings import MAPPINGS, json_query
+from provision.templating.filters.mappings import MAPPINGS
 from provision.templating.filters.numbers import NUMBERS
 from provision.templating.filters.paths import PATHS
 from provision.templating.filters.serial import SERIAL
@@ -32,12 +35,7 @@ _BUILTIN: dict[str, Callable[..., Any]] = {
     "version_compare": version,
 }
 
-# Ansible had the filters for addresses and json_query before there were collections, and many
-# playbooks use them. Other filters of collections come from the installed collection.
 FILTERS: dict[str, Callable[..., Any]] = {
     **_BUILTIN,
-    **ADDRESSES,
     **{f"ansible.builtin.{name}": function for name, function in _BUILTIN.items()},
-    **{f"ansible.utils.{name}": function for name, function in ADDRESSES.items()},
-    "community.general.json_query": json_query,
 }

@@ -8,7 +8,6 @@ from typing import Any, Literal
 from jinja2.filters import do_dictsort
 
 from provision.errors import TemplateError, did_you_mean
-from provision.extras import install_command
 from provision.templating.filters.lists import flatten
 from provision.templating.lazy import finalize
 
@@ -130,22 +129,10 @@ def rekey_on_member(data: Any, key: str, duplicates: str = "error") -> dict[Any,
     return by_value
 
 
-def json_query(data: Any, expr: str) -> Any:
-    """Return the result of a JMESPath expression (https://jmespath.org). Needs jmespath."""
-    try:
-        import jmespath  # type: ignore[import-untyped,import-not-found,unused-ignore]
-    except ImportError:
-        raise TemplateError(
-            "json_query needs the Python package jmespath", hint=install_command("filters")
-        ) from None
-    return jmespath.search(expr, finalize(data))
-
-
 MAPPINGS: dict[str, Callable[..., Any]] = {
     "combine": combine,
     "dict2items": dict2items,
     "dictsort": dictsort,
     "items2dict": items2dict,
     "rekey_on_member": rekey_on_member,
-    "json_query": json_query,
 }

@@ -20,6 +20,8 @@ from provision.machines import capabilities
 from tests.integration.command_line import provision
 from tests.integration.conftest import image_with_docker
 
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+
 OVF = """\
 <?xml version="1.0"?>
 <Envelope xmlns:ovf="http://schemas.dmtf.org/ovf/envelope/1">

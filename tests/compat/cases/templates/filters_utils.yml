@@ -1,4 +1,4 @@
-# Filters and tests of `ansible.utils`, most of which come from the installed collection.
+# Filters and tests of `ansible.utils`, which come from the installed collection.
 # ansible: installed
 - hosts: web1
   gather_facts: false
