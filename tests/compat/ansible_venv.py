@@ -44,7 +44,8 @@ def _install() -> Path:
     requirements = "\n".join(REQUIREMENTS)
     marker = HERE / ".installed"
     HERE.mkdir(exist_ok=True)
-    with file_lock(HERE / ".lock", lambda holder: None):
+    # uv locks the file .lock itself, and would wait five minutes for this process.
+    with file_lock(HERE / ".installing", lambda holder: None):
         if not marker.exists() or marker.read_text() != requirements:
             venv.create(HERE)
             # uv takes a tenth of pip's time, but ignores pip's configuration.
