@@ -126,7 +126,8 @@ def test_a_system_without_apt_needs_no_mmdebstrap(host: Host) -> None:
 
 
 def test_an_unreachable_proxy_is_named_in_the_hint(host: Host) -> None:
-    host.run("dpkg --purge mmdebstrap && echo 'Acquire::Retries 0;' >/etc/apt/apt.conf.d/99once")
+    host.run("dpkg --purge mmdebstrap && apt-get clean")
+    host.run("echo 'Acquire::Retries 0;' >/etc/apt/apt.conf.d/99once")
     result = host.prerequisites("bob", "HTTP_PROXY=http://127.0.0.1:9")
     assert result.returncode == 1
     assert result.stderr.splitlines()[-1].startswith("hint: check the proxy in HTTP_PROXY")
