@@ -26,8 +26,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from common import peers
-from common.measure import Figures
-from common.results import Aim, save
+from common.measure import Measurements
+from common.results import Goal, save
 from common.timings import Timings
 
 from provision.cluster.bootstrap import bootstrap
@@ -65,7 +65,7 @@ def measure_provision(workspace: Path, nodes: int, release: str) -> dict[str, fl
         with timings.phase(AGAIN):
             bootstrap(workspace, "bench-a")
     finally:
-        down(workspace, "bench-a", say=ignore_progress)
+        down(workspace, "bench-a", progress=ignore_progress)
     return timings.seconds
 
 
@@ -102,7 +102,7 @@ def measure_ansible(workspace: Path, nodes: int, release: str) -> dict[str, floa
                     stdout=subprocess.DEVNULL,
                 )
     finally:
-        down(workspace, "bench-b", say=ignore_progress)
+        down(workspace, "bench-b", progress=ignore_progress)
     return timings.seconds
 
 
@@ -112,11 +112,11 @@ def show(title: str, seconds: Mapping[str, float]) -> None:
         print(f"  {phase:<44} {duration:8.1f} s")
 
 
-def total_figures(phases: Mapping[str, float], cpu: float) -> Figures:
+def total_figures(phases: Mapping[str, float], cpu: float) -> Measurements:
     """Return the figures of all phases except the repeated bootstrap."""
     wall = sum(seconds for phase, seconds in phases.items() if phase != AGAIN)
     memory = resource_usage.getrusage(resource_usage.RUSAGE_SELF).ru_maxrss / 1024
-    return Figures(wall=wall, cpu=cpu, memory=memory, rounds=1)
+    return Measurements(wall=wall, cpu=cpu, memory=memory, rounds=1)
 
 
 def longest_phases(phases: Mapping[str, float]) -> str:
@@ -140,7 +140,7 @@ def main() -> None:
     parser.add_argument("--release", default="bookworm", help="Debian's codename")
     options = parser.parse_args()
 
-    figures: dict[str, Figures] = {}
+    figures: dict[str, Measurements] = {}
     phases: dict[str, dict[str, float]] = {}
     with tempfile.TemporaryDirectory() as folder:
         began = time.perf_counter()
@@ -148,7 +148,7 @@ def main() -> None:
             rounds = []
             for _ in range(options.rounds):
                 if name == FIRST:
-                    remove(Engine(), [bake(options.release, {}, say=ignore_progress).image])
+                    remove(Engine(), [bake(options.release, {}, progress=ignore_progress).image])
                 cpu_before = cpu_seconds()
                 seconds = measure_provision(Path(folder), options.nodes, options.release)
                 rounds.append((total_figures(seconds, cpu_seconds() - cpu_before), seconds))
@@ -178,7 +178,7 @@ def main() -> None:
         f"up, bootstrap and verify, {options.nodes} nodes",
         figures,
         [
-            Aim(name, figures[name].wall, limit, unit=" s", note=longest_phases(phases[name]))
+            Goal(name, figures[name].wall, limit, unit=" s", note=longest_phases(phases[name]))
             for name, limit in LIMITS.items()
         ],
         base=FIRST,

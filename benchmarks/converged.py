@@ -17,7 +17,7 @@ from pathlib import Path
 from common import peers
 from common.measure import Contender, interleaved, measure_once
 from common.nodes import Nodes, nodes
-from common.results import Aim, save, slowdown
+from common.results import Goal, save, slowdown
 
 HERE = Path(__file__).resolve().parent
 PLAYBOOK = HERE / "plays" / "converged.yml"
@@ -50,13 +50,13 @@ def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
         f"52 tasks, nothing to change, {forks} nodes",
         figures,
         [
-            Aim(
+            Goal(
                 "faster than ansible-core", slowdown(figures, "ansible, pipelining"), 70, True, "x"
             ),
-            Aim("faster than Mitogen", slowdown(figures, "ansible with Mitogen"), 20, True, "x"),
-            Aim("faster than pyinfra", slowdown(figures, "pyinfra"), 7, True, "x"),
-            Aim("of bare ssh's time", bare, 2, False, "x"),
-            Aim("less CPU of the controller than ansible-core", cpu, 40, True, "x"),
+            Goal("faster than Mitogen", slowdown(figures, "ansible with Mitogen"), 20, True, "x"),
+            Goal("faster than pyinfra", slowdown(figures, "pyinfra"), 7, True, "x"),
+            Goal("of bare ssh's time", bare, 2, False, "x"),
+            Goal("less CPU of the controller than ansible-core", cpu, 40, True, "x"),
         ],
     )
 
@@ -78,7 +78,7 @@ def everything_to_change(bench_nodes: Nodes, rounds: int) -> None:
         "changing",
         f"52 tasks, everything to change, {len(bench_nodes.names)} nodes",
         figures,
-        [Aim("faster than ansible-core", slowdown(figures, "ansible, pipelining"), 30, True, "x")],
+        [Goal("faster than ansible-core", slowdown(figures, "ansible, pipelining"), 30, True, "x")],
     )
 
 

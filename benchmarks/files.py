@@ -15,9 +15,9 @@ import tempfile
 from pathlib import Path
 
 from common import peers
-from common.measure import Contender, Figures, interleaved, measure_once
+from common.measure import Contender, Measurements, interleaved, measure_once
 from common.nodes import Nodes, nodes
-from common.results import Aim, save, slowdown
+from common.results import Goal, save, slowdown
 
 HERE = Path(__file__).resolve().parent
 LARGE = HERE / "plays" / "large.yml"
@@ -82,7 +82,7 @@ def main() -> None:
             "large-file",
             f"{options.megabytes} MB to 3 nodes",
             figures,
-            [Aim("of scp's time", ratio, 1.3, unit="x", note=note)],
+            [Goal("of scp's time", ratio, 1.3, unit="x", note=note)],
         )
         tree = make_tree(Path(folder) / "tree", options.small)
         small_tree = make_tree(Path(folder) / "part", options.ansible_small)
@@ -102,7 +102,7 @@ def main() -> None:
         sample = measure_once(with_removal(ansible_copy, "ansible", bench_nodes, "/opt/bench-tree"))
         scale = options.small / options.ansible_small
         figures["provision, unchanged"] = unchanged["provision, unchanged"]
-        figures["ansible (scaled up)"] = Figures(
+        figures["ansible (scaled up)"] = Measurements(
             sample.wall * scale, sample.cpu * scale, sample.memory, 1
         )
         save(
@@ -110,8 +110,10 @@ def main() -> None:
             f"{options.small} small files to 3 nodes",
             figures,
             [
-                Aim("faster than ansible", slowdown(figures, "ansible (scaled up)"), 30, True, "x"),
-                Aim("unchanged tree", unchanged["provision, unchanged"].wall, 1, unit=" s"),
+                Goal(
+                    "faster than ansible", slowdown(figures, "ansible (scaled up)"), 30, True, "x"
+                ),
+                Goal("unchanged tree", unchanged["provision, unchanged"].wall, 1, unit=" s"),
             ],
         )
 

@@ -25,8 +25,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from common import peers
-from common.measure import Contender, Figures, interleaved
-from common.results import Aim, save
+from common.measure import Contender, Measurements, interleaved
+from common.results import Goal, save
 
 HERE = Path(__file__).resolve().parent
 PLAYBOOK = HERE / "plays" / "twenty.yml"
@@ -113,30 +113,30 @@ def _inventory(folder: Path, count: int) -> Path:
     return path
 
 
-def report(figures: Mapping[str, Figures], counts: list[int]) -> None:
+def report(figures: Mapping[str, Measurements], counts: list[int]) -> None:
     """Save the results so far."""
     fewest_hosts, most_hosts = (
         figures[f"provision, {count} hosts"] for count in (counts[0], counts[-1])
     )
-    aims = [
-        Aim("memory per host beyond 80 MiB", (most_hosts.memory - 80) / counts[-1], 2, unit=" MiB")
+    goals = [
+        Goal("memory per host beyond 80 MiB", (most_hosts.memory - 80) / counts[-1], 2, unit=" MiB")
     ]
     if len(counts) > 1:
         growth = counts[-1] / counts[0]
-        aims += [
-            Aim(
+        goals += [
+            Goal(
                 "wall time's growth per growth of hosts",
                 most_hosts.wall / fewest_hosts.wall / growth,
                 1,
             ),
-            Aim("CPU's growth per growth of hosts", most_hosts.cpu / fewest_hosts.cpu / growth, 1),
+            Goal("CPU's growth per growth of hosts", most_hosts.cpu / fewest_hosts.cpu / growth, 1),
         ]
     compared_counts = [count for count in counts if f"ansible, {count} hosts" in figures]
     if compared_counts:
         count = compared_counts[-1]
         ratio = figures[f"ansible, {count} hosts"].wall / figures[f"provision, {count} hosts"].wall
-        aims.append(Aim(f"faster than ansible-core at {count} hosts", ratio, 20, True, "x"))
-    save("hosts", "20 tasks, many hosts", figures, aims, base=f"provision, {counts[0]} hosts")
+        goals.append(Goal(f"faster than ansible-core at {count} hosts", ratio, 20, True, "x"))
+    save("hosts", "20 tasks, many hosts", figures, goals, base=f"provision, {counts[0]} hosts")
 
 
 def main() -> None:
@@ -147,7 +147,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     counts = [min(MAX_HOSTS, int(count)) for count in options.counts.split(",")]
-    figures: dict[str, Figures] = {}
+    figures: dict[str, Measurements] = {}
     for position, count in enumerate(counts):
         with servers(count) as inventory:
             provision = peers.provision(inventory, PLAYBOOK, "-f", str(count))

@@ -19,7 +19,7 @@ from pathlib import Path
 from common import peers
 from common.measure import Contender, interleaved, measure_once
 from common.nodes import Nodes, nodes
-from common.results import Aim, save
+from common.results import Goal, save
 
 HERE = Path(__file__).resolve().parent
 PLAYBOOK = HERE / "plays" / "converged.yml"
@@ -85,16 +85,16 @@ def main() -> None:
     connecting = round_trips("provision, 1 task")
     more_tasks = round_trips("provision") - connecting
     seconds = figures["provision"].wall - figures["provision, 1 task"].wall
-    aims = [
-        Aim(
+    goals = [
+        Goal(
             "one more task per host without latency",
             1000 * seconds / EXTRA_TASKS / NODES,
             2,
             unit=" ms",
         ),
-        Aim("round trips of one more task", more_tasks / EXTRA_TASKS, 1),
-        Aim(f"round trips that {EXTRA_TASKS} more tasks cost", more_tasks, 15),
-        Aim(
+        Goal("round trips of one more task", more_tasks / EXTRA_TASKS, 1),
+        Goal(f"round trips that {EXTRA_TASKS} more tasks cost", more_tasks, 15),
+        Goal(
             "round trips that connecting, facts and one task cost",
             connecting,
             15,
@@ -103,9 +103,9 @@ def main() -> None:
     ]
     if not options.no_ansible:
         ratio = round_trips("ansible") / round_trips("provision")
-        aims.append(Aim("fewer round trips than ansible", ratio, 10, True, "x"))
+        goals.append(Goal("fewer round trips than ansible", ratio, 10, True, "x"))
     title = f"52 tasks, {2 * one_way} ms of round-trip time added, 3 nodes"
-    save("latency", title, figures, aims)
+    save("latency", title, figures, goals)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import argparse
 
 from common import peers
 from common.measure import Contender, interleaved
-from common.results import Aim, save, slowdown
+from common.results import Goal, save, slowdown
 
 from provision.resources import resource
 
@@ -36,14 +36,14 @@ def main() -> None:
         "start-up",
         figures,
         [
-            Aim("CPU of provision --help", figures["provision"].cpu, 0.2, unit=" s"),
-            Aim(
+            Goal("CPU of provision --help", figures["provision"].cpu, 0.2, unit=" s"),
+            Goal(
                 "CPU of --syntax-check site.yml",
                 figures["provision --syntax-check"].cpu,
                 0.5,
                 unit=" s",
             ),
-            Aim(
+            Goal(
                 "--help faster than ansible's",
                 slowdown(figures, "ansible-playbook --help"),
                 1,

@@ -35,11 +35,11 @@ def section(name: str, data: dict[str, Any]) -> str:
         lines.append(
             f"| {tool} | {row['wall']:.2f} s | {row['cpu']:.2f} s | {row['wall'] / base:.1f} |"
         )
-    lines += ["", "| aim | measured | |", "| --- | ---: | --- |"]
-    for aim in data["aims"]:
-        limit = f"{'at least' if aim['at_least'] else 'at most'} {aim['limit']:g}{aim['unit']}"
-        verdict = "reached" if aim["reached"] else f"**not reached** {aim['note']}".strip()
-        lines.append(f"| {aim['what']}: {limit} | {aim['value']:.3g}{aim['unit']} | {verdict} |")
+    lines += ["", "| goal | measured | |", "| --- | ---: | --- |"]
+    for goal in data["goals"]:
+        limit = f"{'at least' if goal['at_least'] else 'at most'} {goal['limit']:g}{goal['unit']}"
+        verdict = "reached" if goal["reached"] else f"**not reached** {goal['note']}".strip()
+        lines.append(f"| {goal['what']}: {limit} | {goal['value']:.3g}{goal['unit']} | {verdict} |")
     return "\n".join(lines) + "\n"
 
 

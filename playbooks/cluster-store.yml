@@ -8,7 +8,7 @@
   any_errors_fatal: true
   become: true
   tasks:
-    - name: Check that the inventory enables it
+    - name: Check that the inventory enables the cluster store
       ansible.builtin.assert:
         that: docker_cluster_store | default('') | length > 0
         fail_msg: >-

@@ -6,7 +6,7 @@
   gather_subset: [network]
   any_errors_fatal: true
   tasks:
-    - name: Check that the inventory enables it
+    - name: Check that the inventory enables monitoring
       ansible.builtin.import_role:
         name: monitoring
         tasks_from: preconditions.yml

@@ -50,7 +50,7 @@ class Sample:
 
 
 @dataclass(frozen=True)
-class Figures:
+class Measurements:
     """The medians of a contender's rounds."""
 
     wall: float
@@ -59,7 +59,7 @@ class Figures:
     rounds: int
 
     @classmethod
-    def of(cls, samples: Sequence[Sample]) -> Figures:
+    def of(cls, samples: Sequence[Sample]) -> Measurements:
         def median(name: str) -> float:
             return statistics.median(getattr(sample, name) for sample in samples)
 
@@ -116,7 +116,7 @@ def interleaved(
     warm_up: bool = True,
     rounds_of: Mapping[str, int] | None = None,
     cold: Collection[str] = (),
-) -> dict[str, Figures]:
+) -> dict[str, Measurements]:
     """Run the contenders in turns (a, b, c, a, b, c), and return their medians by name.
 
     Parameters:
@@ -136,4 +136,4 @@ def interleaved(
             print(f"  {'warm-up' if number < 0 else number + 1}  {line}", file=sys.stderr)
             if number >= 0:
                 samples[contender.name].append(sample)
-    return {name: Figures.of(contender_samples) for name, contender_samples in samples.items()}
+    return {name: Measurements.of(contender_samples) for name, contender_samples in samples.items()}

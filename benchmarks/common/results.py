@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from common import chart, machine
-from common.measure import Figures
+from common.measure import Measurements
 
 RESULTS = Path(__file__).resolve().parent.parent / "results"
 
 
 @dataclass(frozen=True)
-class Aim:
+class Goal:
     """A goal of the project.
 
     Parameters:
@@ -40,8 +40,8 @@ class Aim:
 def save(
     name: str,
     title: str,
-    figures: Mapping[str, Figures],
-    aims: Sequence[Aim] = (),
+    figures: Mapping[str, Measurements],
+    goals: Sequence[Goal] = (),
     *,
     base: str = "provision",
 ) -> None:
@@ -56,25 +56,24 @@ def save(
     for tool, values in figures.items():
         ratio = values.wall / figures[base].wall
         print(f"{tool:<30}{values.wall:>8.2f} s{values.cpu:>8.2f} s{ratio:>13.1f}x")
-    for aim in aims:
-        sign = "at least" if aim.at_least else "at most"
-        verdict = "reached" if aim.reached else "NOT REACHED"
-        print(
-            f"{aim.what}: {aim.value:.3g}{aim.unit} (aim: {sign} {aim.limit:g}{aim.unit}) {verdict}"
-        )
+    for goal in goals:
+        sign = "at least" if goal.at_least else "at most"
+        verdict = "reached" if goal.reached else "NOT REACHED"
+        limit = f"{sign} {goal.limit:g}{goal.unit}"
+        print(f"{goal.what}: {goal.value:.3g}{goal.unit} (goal: {limit}) {verdict}")
     RESULTS.mkdir(exist_ok=True)
     data = {
         "title": title,
         "machine": description,
         "base": base,
         "figures": {tool: dataclasses.asdict(values) for tool, values in figures.items()},
-        "aims": [{**dataclasses.asdict(aim), "reached": aim.reached} for aim in aims],
+        "goals": [{**dataclasses.asdict(goal), "reached": goal.reached} for goal in goals],
     }
     (RESULTS / f"{name}.json").write_text(json.dumps(data, indent=2) + "\n")
     bars = {tool: values.wall for tool, values in figures.items()}
     (RESULTS / f"{name}.svg").write_text(chart.bars(f"{title} ({description})", bars, base=base))
 
 
-def slowdown(figures: Mapping[str, Figures], peer: str, base: str = "provision") -> float:
+def slowdown(figures: Mapping[str, Measurements], peer: str, base: str = "provision") -> float:
     """Return how many times as long the other tool took."""
     return figures[peer].wall / figures[base].wall

@@ -29,7 +29,7 @@ MAGIC = "\nPROVISION-AGENT-1"
 MAX_OLD_PAYLOADS = 3
 """How many payloads of other versions of the controller are kept."""
 IN_USE_SECONDS = 3600
-"""How many seconds after an agent's start its payload counts as in use."""
+"""Seconds after an agent's start during which its payload counts as in use."""
 
 
 def send_status(status: str, detail: str = "") -> None:

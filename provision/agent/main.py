@@ -25,7 +25,7 @@ from provision.agent.spec import ArgumentError
 from provision.agent.task import ModuleFailed, ModuleTask
 
 FLUSH_DELAY = 0.005
-"""How many seconds a frame may wait for the next one."""
+"""Seconds that a frame may wait for the next one."""
 FLUSH_SIZE = 32768
 """The number of buffered bytes at which frames are sent without waiting."""
 

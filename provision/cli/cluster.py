@@ -171,7 +171,7 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
             settings(ctx).cluster,
             name,
             keys,
-            say=output.say,
+            progress=output.progress,
             subscribers=[output],
         )
     if result.exit_code:
@@ -217,7 +217,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
             settings(ctx).workspace,
             settings(ctx).cluster,
             name,
-            say=output.say,
+            progress=output.progress,
             subscribers=[output],
             rotate=bool(rotate) and has_secrets,
         )

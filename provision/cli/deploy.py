@@ -11,7 +11,7 @@ import click
 from provision.cli.context import common_options
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import confirm, open_cluster
-from provision.cli.output import say, steps
+from provision.cli.output import progress, steps
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -108,7 +108,7 @@ def stack(
     cluster = open_cluster(ctx)
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
-    result = stacks.deploy(cluster, loaded, options, lambda line: say("", prefix + line))
+    result = stacks.deploy(cluster, loaded, options, lambda line: progress("", prefix + line))
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -140,10 +140,10 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     cluster = open_cluster(ctx)
     selected = examples.EXAMPLES[example]
     examples.require(cluster, selected)
-    examples.load_image(cluster, selected, say)
+    examples.load_image(cluster, selected, progress)
     loaded = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
     options = stacks.DeployOptions(detach=detach, timeout=timeout)
-    stacks.deploy(cluster, loaded, options, lambda line: say("", line))
+    stacks.deploy(cluster, loaded, options, lambda line: progress("", line))
     click.echo(f"{example}: {selected.summary}")
     _show_example_commands(cluster, example)
 

@@ -8,7 +8,7 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import confirm
-from provision.cli.output import say
+from provision.cli.output import progress
 from provision.terminal import quantity
 
 
@@ -30,7 +30,9 @@ def command(ctx: click.Context, /, yes: bool) -> None:
     name = settings(ctx).cluster
     imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     try:
-        removed = down(settings(ctx).workspace, name, accept=partial(confirm, yes=yes), say=say)
+        removed = down(
+            settings(ctx).workspace, name, accept=partial(confirm, yes=yes), progress=progress
+        )
     except NoSuchCluster as error:  # For example, a killed `down` may have removed it already.
         click.echo(settings(ctx).with_cluster(error.render()), err=True)
         return

@@ -48,7 +48,7 @@ def operation(
         kind.open(
             settings(ctx).workspace,
             settings(ctx).cluster,
-            say=partial(output.say, ""),
+            progress=partial(output.progress, ""),
             subscribers=[output],
             complete=complete,
             exclusive=exclusive,

@@ -13,7 +13,7 @@ from provision.terminal import clean
 _lock = threading.Lock()
 
 
-def say(machine: str, line: str) -> None:
+def progress(machine: str, line: str) -> None:
     """Print a line of progress. This is thread-safe.
 
     Parameters:

@@ -116,7 +116,7 @@ def bootstrap(
         if "consul" not in parts:
             work.consul_started.set()
         with _declare_with_rollback(work, changed):
-            run_phases(phases(parts, parallel=parallel), work)
+            run_phases(phases(parts, parallel=parallel), work, dry_run=check)
         if not check:
             cluster.project.store_variables(cluster.store)
 
@@ -177,7 +177,7 @@ def _roles(work: Work, *roles: str) -> str:
 def copy_images(work: Work, output: PhaseOutput) -> None:
     """Copy pushed images to new nodes, so that services can run there."""
     if not work.check:
-        images = copy_to_new_nodes(work.cluster, output.say)
+        images = copy_to_new_nodes(work.cluster, output.progress)
         output.result = f"{', '.join(images)} copied to new nodes" if images else ""
 
 
@@ -224,7 +224,7 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
         results = [pool.submit(check.settle, view, SETTLE_TIMEOUT) for check in checks]
         try:
             for check, result in zip(checks, results, strict=True):
-                output.say("", f"waiting: {check.description}")
+                output.progress("", f"waiting: {check.description}")
                 if findings := result.result():
                     lines = "".join(f"\n  {finding}" for finding in findings)
                     raise MachineError(

@@ -14,7 +14,7 @@ from provision.machines.driver import MachineSpec, Progress
 from provision.machines.proxies import download_proxies, is_on_loopback
 
 
-def prepare(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> None:
+def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> None:
     """Prepare the resources that machines share, such as their image and network.
 
     The new state is saved first, so that `down` can clean up after a killed run. If the driver
@@ -26,7 +26,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> No
     previous = cluster.store.read()
     cluster.save()
     try:
-        cluster.driver.prepare(cluster.spec, specs, say)
+        cluster.driver.prepare(cluster.spec, specs, progress)
     except ProvisionError as error:
         if previous is not None:
             Cluster.from_state(cluster.store, previous).save()
@@ -39,7 +39,7 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> No
     cluster.subnet = cluster.driver.subnet(cluster.spec)
 
 
-def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress) -> list[str]:
+def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> list[str]:
     """Create or start the machines that are not running, in parallel, and return their names.
 
     Raises:
@@ -51,7 +51,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress
 
     def create(name: str) -> None:
         try:
-            endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], say)
+            endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], progress)
         except ProvisionError:
             with saving:
                 cluster.endpoints.pop(name, None)
@@ -62,7 +62,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress
             cluster.save()
 
     failures = on_each_machine(list(specs_by_name), create)
-    _save_proxies(cluster, say)
+    _save_proxies(cluster, progress)
     if failures and (problems := cluster.driver.check()):
         # The driver itself is broken, so report one error instead of one per machine.
         reason, _, fix = problems[0].partition("; ")
@@ -73,7 +73,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], say: Progress
     return [spec.name for spec in specs if spec.name not in running]
 
 
-def _save_proxies(cluster: Cluster, say: Progress) -> None:
+def _save_proxies(cluster: Cluster, progress: Progress) -> None:
     """Write this machine's proxies to the cluster's variables, for playbooks and Docker Engines.
 
     Without proxy variables in the environment, for example in a cron job, nothing changes.
@@ -82,7 +82,7 @@ def _save_proxies(cluster: Cluster, say: Progress) -> None:
     if proxies is None:
         return
     if any(is_on_loopback(url) for name, url in proxies.items() if name != "no_proxy"):
-        say("", "warning: nodes use no proxy, because they cannot reach one on localhost")
+        progress("", "warning: nodes use no proxy, because they cannot reach one on localhost")
         proxies = {}
     path = cluster.store.secrets.with_name("proxies.yml")
     if proxies or path.exists():

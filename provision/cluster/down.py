@@ -30,7 +30,7 @@ def down(
     name: str,
     *,
     accept: Callable[[str], object] = lambda question: None,
-    say: Progress,
+    progress: Progress,
 ) -> list[str]:
     """Remove the cluster's machines, network and state, and return the names of the machines.
 
@@ -50,7 +50,7 @@ def down(
     with store.lock(imported=True):
         if store.imported.exists():
             accept(f"Forget the imported cluster '{name}'?")
-            _forget(store, say)
+            _forget(store, progress)
             return []
         state = store.read()
         cluster = (
@@ -77,9 +77,9 @@ def down(
                     raise
                 return
             if machine in released:
-                say(machine, "left the cluster; its software stays installed")
+                progress(machine, "left the cluster; its software stays installed")
             elif machine in names:
-                say(
+                progress(
                     machine, "not part of the cluster any more" if machine in adopted else "removed"
                 )
 
@@ -150,14 +150,14 @@ def leaving_commands(
     return commands
 
 
-def _forget(store: ClusterStore, say: Progress) -> None:
+def _forget(store: ClusterStore, progress: Progress) -> None:
     """Remove the directory and the Docker contexts of an imported cluster."""
     state = store.read()
     if state is not None:
         cluster = Cluster.from_state(store, state)
         for machine in cluster.endpoints:
             remove_context(ClusterMachine(cluster, machine))
-    say("", "the machines still exist, because they belong to the cluster's home workspace")
+    progress("", "the machines still exist, because they belong to the cluster's home workspace")
     store.remove()
 
 

@@ -63,7 +63,7 @@ def install(work: ConsulOperation, node: str | None) -> Node:
     host = find(cluster, node) if node else _saved_prometheus_node(cluster) or find(cluster, None)
     work.require(consul.CHECKS[:1])
     _declare(cluster.store, host)
-    work.say(f"install exporters on all nodes, and Prometheus on {host.name}")
+    work.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
     work.play("monitoring")
     if findings := monitoring.targets(host).settle(work.view, SETTLE_TIMEOUT):
         lines = "".join(f"\n  {finding}" for finding in findings)

@@ -44,13 +44,13 @@ class Operation:
     """A command that works on a cluster.
 
     Parameters:
-        say: shows a line of progress.
+        progress: shows a line of progress.
         subscribers: receive the events of playbooks.
     """
 
     cluster: Cluster
     sessions: SessionPool
-    say: Callable[[str], None]
+    progress: Callable[[str], None]
     subscribers: Sequence[Subscriber] = ()
 
     subject: ClassVar[str] = "the cluster"
@@ -66,7 +66,7 @@ class Operation:
         workspace: Path,
         name: str,
         *,
-        say: Callable[[str], None],
+        progress: Callable[[str], None],
         subscribers: Sequence[Subscriber] = (),
         complete: bool = True,
         exclusive: bool = True,
@@ -91,7 +91,7 @@ class Operation:
                 cluster.require_machines()
             if exclusive:
                 consul_tls.ensure(cluster)
-            yield cls(cluster, sessions, say, subscribers)
+            yield cls(cluster, sessions, progress, subscribers)
 
     @property
     def view(self) -> ClusterView:

@@ -20,10 +20,6 @@ class Work(Protocol):
     @property
     def output(self) -> CommandOutput: ...
 
-    @property
-    def check(self) -> bool:
-        """Return whether this is a dry run, in which phases only report what they would change."""
-
 
 Shared = TypeVar("Shared", bound=Work)
 
@@ -44,12 +40,16 @@ class Phase(Generic[Shared]):
 
 
 def run_phases(
-    phases: Sequence[Phase[Shared] | Sequence[Phase[Shared]]], work: Shared
+    phases: Sequence[Phase[Shared] | Sequence[Phase[Shared]]],
+    work: Shared,
+    *,
+    dry_run: bool = False,
 ) -> dict[str, float]:
     """Run phases in order, and return the duration of each one in seconds.
 
     Parameters:
         phases: phases in an inner sequence run at the same time.
+        dry_run: list the changes that each phase would make.
 
     Raises:
         ProvisionError: a phase failed. Later phases did not run.
@@ -63,7 +63,7 @@ def run_phases(
 
     for step in phases:
         parallel = [step] if isinstance(step, Phase) else step
-        outputs = [work.output.phase(phase.title, list_changes=work.check) for phase in parallel]
+        outputs = [work.output.phase(phase.title, list_changes=dry_run) for phase in parallel]
         with ThreadPoolExecutor() as pool:
             futures = [
                 pool.submit(run, phase, output)

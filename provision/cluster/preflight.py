@@ -11,7 +11,7 @@ from pathlib import Path
 from provision.agent import kernel
 from provision.cluster.cluster import Cluster
 from provision.machines.driver import Progress
-from provision.machines.host import Check, kernel_features
+from provision.machines.host import Diagnosis, kernel_features
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
@@ -50,7 +50,7 @@ def lacking_features(view: ClusterView, *, elsewhere: bool = False) -> Lacking:
     return nodes
 
 
-def warn(store: ClusterStore, view: ClusterView, say: Progress) -> None:
+def warn(store: ClusterStore, view: ClusterView, progress: Progress) -> None:
     """Warn about missing features, once per cluster and again after a change."""
     try:
         lacking = lacking_features(view)
@@ -67,11 +67,11 @@ def warn(store: ClusterStore, view: ClusterView, say: Progress) -> None:
     if lines == (json.loads(file.read_text(encoding="utf-8")) if file.exists() else []):
         return
     for line in lines:
-        say("", f"warning: {line}")
+        progress("", f"warning: {line}")
     store.write_file(file, json.dumps(lines))
 
 
-def checks(workspace: Path, name: str) -> list[Check]:
+def checks(workspace: Path, name: str) -> list[Diagnosis]:
     """Return the checks of `provision doctor` for nodes that do not share this machine's kernel."""
     if name not in ClusterStore.names(workspace):
         return []
@@ -80,7 +80,7 @@ def checks(workspace: Path, name: str) -> list[Check]:
         with SessionPool() as sessions:
             lacking = lacking_features(cluster.view(sessions), elsewhere=True)
     except NoAnswer as error:
-        return [Check(f"nodes of cluster {name}", "warn", str(error), "run `provision status`")]
+        return [Diagnosis(f"nodes of cluster {name}", "warn", str(error), "run `provision status`")]
     return [
         kernel_features(f"kernel of {', '.join(nodes)}", features)
         for features, nodes in lacking.items()

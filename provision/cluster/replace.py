@@ -47,7 +47,7 @@ def replace(
     with Operation.open(
         workspace,
         name,
-        say=lambda line: output.say("", line),
+        progress=lambda line: output.progress("", line),
         subscribers=[output],
         complete=False,
     ) as work:
@@ -68,8 +68,8 @@ def replace(
         cluster.endpoints.pop(old.name, None)
         cluster.shape = dataclasses.replace(cluster.shape, releases=shape.releases)
         cluster.save()
-        output.say(old.name, "destroyed")
+        output.progress(old.name, "destroyed")
     up(workspace, name, {}, driver=None, output=output)
     if state.parts:
         bootstrap(workspace, name, state.parts, output=output)
-    output.say(old.name, "replaced")
+    output.progress(old.name, "replaced")

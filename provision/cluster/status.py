@@ -292,7 +292,9 @@ def _check(view: ClusterView, check: Check) -> CheckStatus:
 def _ask_node(view: ClusterView, node: Node, row: NodeStatus) -> NodeStatus:
     """Ask a node's Docker Engine and Consul agent, and return its complete row."""
     try:
-        info: dict[str, Any] = engine_api.engine(view, node, "/info", "ask its Docker Engine")
+        info: dict[str, Any] = engine_api.engine_request(
+            view, node, "/info", "ask its Docker Engine"
+        )
         # "Debian GNU/Linux 12 (bookworm) (containerized)"
         system = re.sub(r" GNU/Linux| *\([^)]*\)", "", str(info.get("OperatingSystem") or "-"))
         member = info.get("Swarm") or {}

@@ -56,7 +56,6 @@ class Work:
     wait: float
     install: bool
     machines: Mapping[str, str] = field(default_factory=dict)
-    check: bool = False
 
 
 def phases() -> list[Phase[Work]]:
@@ -154,7 +153,7 @@ def remove_nodes(work: Work, output: PhaseOutput) -> None:
     state = work.cluster.store.read()
     assert state is not None
     present = Cluster.from_state(work.cluster.store, state)
-    operation = Operation(present, work.sessions, lambda line: output.say("", line), [output])
+    operation = Operation(present, work.sessions, lambda line: output.progress("", line), [output])
     with convert_no_answer():
         reduce(operation, work.plan, wait=work.wait)
     work.cluster.endpoints = present.endpoints
@@ -171,10 +170,14 @@ def prepare_image(work: Work, output: PhaseOutput) -> None:
 
     For containers, Docker and Consul are installed only once, in an image that all nodes use.
     """
-    prepare(work.cluster, work.specs, output.say)
+    prepare(work.cluster, work.specs, output.progress)
     if work.install:
         work.specs = with_baked_images(
-            work.cluster, work.specs, work.cluster.variables, say=output.say, subscribers=[output]
+            work.cluster,
+            work.specs,
+            work.cluster.variables,
+            progress=output.progress,
+            subscribers=[output],
         )
     new = [spec for spec in work.specs if spec.name not in work.cluster.endpoints]
     output.result = ", ".join(dict.fromkeys(spec.image for spec in new if spec.image))
@@ -182,7 +185,7 @@ def prepare_image(work: Work, output: PhaseOutput) -> None:
 
 def create_machines(work: Work, output: PhaseOutput) -> None:
     """Create or start machines that are not running, and issue the certificates of all nodes."""
-    names = create_missing(work.cluster, work.specs, output.say)
+    names = create_missing(work.cluster, work.specs, output.progress)
     servers = {entry.name for entry in work.cluster.shape.named if entry.driver == "static"}
     stopped = work.plan.nodes("start")
 
@@ -214,7 +217,7 @@ def connect(work: Work, output: PhaseOutput) -> None:
             "; ".join(map(str, findings)),
             hint="run `provision status` to see the machines, then `provision up` to continue",
         )
-    preflight.warn(work.cluster.store, view, output.say)
+    preflight.warn(work.cluster.store, view, output.progress)
 
 
 def install(work: Work, output: PhaseOutput) -> None:
@@ -234,7 +237,7 @@ def install(work: Work, output: PhaseOutput) -> None:
     outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]
     if outdated and not is_new:
         operation = SwarmOperation(
-            work.cluster, work.sessions, lambda line: output.say("", line), [output]
+            work.cluster, work.sessions, lambda line: output.progress("", line), [output]
         )
         with convert_no_answer():
             restart_outdated(operation, outdated, wait=work.wait)

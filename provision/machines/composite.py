@@ -27,14 +27,16 @@ class CompositeDriver:
     def check(self) -> list[str]:
         return [problem for driver in self._every() for problem in driver.check()]
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         for driver in self._every():
             own_specs = [spec for spec in specs if self.of(spec.name).name == driver.name]
             if own_specs:
-                driver.prepare(cluster, own_specs, say)
+                driver.prepare(cluster, own_specs, progress)
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
-        return self.of(spec.name).create(cluster, spec, say)
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
+        return self.of(spec.name).create(cluster, spec, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
         machines = [machine for driver in self._every() for machine in driver.machines(cluster)]

@@ -172,7 +172,9 @@ class Driver(Protocol):
         """Return the problems that prevent the driver from working, each with its solution."""
         ...
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         """Create what machines share, such as the image and the network.
 
         Raises:
@@ -181,7 +183,7 @@ class Driver(Protocol):
         """
         ...
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         """Create a machine, or complete a partly created one, and wait until it answers SSH.
 
         This method is thread-safe.

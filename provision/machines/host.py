@@ -24,7 +24,7 @@ Status = Literal["ok", "warn", "fail"]
 
 
 @dataclass(frozen=True, slots=True)
-class Check:
+class Diagnosis:
     """The result of one check.
 
     Parameters:
@@ -39,7 +39,7 @@ class Check:
     fix: str = ""
 
 
-def examine() -> list[Check]:
+def examine() -> list[Diagnosis]:
     """Run all checks, the most important ones first."""
     engine = Engine()
     checks = [docker_engine(engine)]
@@ -63,44 +63,46 @@ def _runs_here(engine: Engine) -> bool:
     return (engine.info.get("Name"), engine.info.get("KernelVersion")) == this_machine
 
 
-def docker_engine(engine: Engine) -> Check:
+def docker_engine(engine: Engine) -> Diagnosis:
     name = "Docker Engine"
     problem = engine.problem()
     if problem is not None:
         finding, _, fix = problem.partition("; ")
-        return Check(name, "fail", f"{finding}; only needed for container nodes", fix)
+        return Diagnosis(name, "fail", f"{finding}; only needed for container nodes", fix)
     version = engine.info.get("ServerVersion", "?")
-    return Check(name, "ok", f"{version} at {engine.url}")
+    return Diagnosis(name, "ok", f"{version} at {engine.url}")
 
 
-def privileges(engine: Engine) -> Check:
+def privileges(engine: Engine) -> Diagnosis:
     """Check whether nodes can be privileged, or can at least run systemd and Docker."""
     name = "container privileges"
     mask = capabilities.engine_bounding_mask() if _runs_here(engine) else None
     if mask is None:
-        return Check(name, "warn", "unknown until the first node starts")
+        return Diagnosis(name, "warn", "unknown until the first node starts")
     lacking = capabilities.missing(mask)
     if needed := [name for name in capabilities.REQUIRED_CAPABILITIES if name in lacking]:
-        return Check(
+        return Diagnosis(
             name,
             "fail",
             f"the Docker Engine lacks {', '.join(needed)}",
             "run the Docker Engine outside of unprivileged containers",
         )
     if lacking:
-        return Check(name, "ok", f"all except {', '.join(lacking)}; nodes run without --privileged")
+        return Diagnosis(
+            name, "ok", f"all except {', '.join(lacking)}; nodes run without --privileged"
+        )
     rootless = any("rootless" in option for option in engine.info.get("SecurityOptions") or ())
     if rootless:
-        return Check(
+        return Diagnosis(
             name,
             "warn",
             "the Docker Engine is rootless: nodes may fail to boot",
             "run `apt-get install docker.io; unset DOCKER_HOST` to use the system's Docker Engine",
         )
-    return Check(name, "ok", "complete; nodes are privileged")
+    return Diagnosis(name, "ok", "complete; nodes are privileged")
 
 
-def cgroups(engine: Engine) -> Check:
+def cgroups(engine: Engine) -> Diagnosis:
     name = "cgroups"
     version = str(engine.info.get("CgroupVersion", "1"))
     lacking = [
@@ -109,16 +111,16 @@ def cgroups(engine: Engine) -> Check:
         if not engine.info.get(key, True)
     ]
     if lacking:
-        return Check(
+        return Diagnosis(
             name,
             "warn",
             f"version {version}, without limits on {', '.join(lacking)}",
             "boot with the kernel parameters cgroup_enable=memory swapaccount=1",
         )
-    return Check(name, "ok", f"version {version}, with limits on memory, cpu and pids")
+    return Diagnosis(name, "ok", f"version {version}, with limits on memory, cpu and pids")
 
 
-def resources(engine: Engine) -> Check:
+def resources(engine: Engine) -> Diagnosis:
     memory, cpus = int(engine.info["MemTotal"]) >> 20, int(engine.info["NCPU"])
     finding, free = f"{memory} MiB of memory, {cpus} CPUs", None
     if _runs_here(engine):
@@ -126,19 +128,19 @@ def resources(engine: Engine) -> Check:
         free = shutil.disk_usage(root if root.exists() else "/").free >> 30
         finding += f", {free} GiB free in {root}"
     if memory < 3 * 1024 or (free is not None and free < 10):
-        return Check(
+        return Diagnosis(
             "resources",
             "warn",
             f"{finding}: may not be enough for three nodes",
             "run `provision up --memory 768`",
         )
-    return Check("resources", "ok", finding)
+    return Diagnosis("resources", "ok", finding)
 
 
-def disk_limit(engine: Engine) -> Check:
+def disk_limit(engine: Engine) -> Diagnosis:
     if enforces_disk(engine.info):
-        return Check("disk limit", "ok", "--disk can limit the size of a node's file system")
-    return Check(
+        return Diagnosis("disk limit", "ok", "--disk can limit the size of a node's file system")
+    return Diagnosis(
         "disk limit",
         "warn",
         f"--disk has no effect with the storage driver {engine.info.get('Driver')}",
@@ -146,7 +148,7 @@ def disk_limit(engine: Engine) -> Check:
     )
 
 
-def image_source(reachable: Callable[[], bool] | None = None) -> Check:
+def image_source(reachable: Callable[[], bool] | None = None) -> Diagnosis:
     """Check where the node image can come from.
 
     Parameters:
@@ -155,13 +157,15 @@ def image_source(reachable: Callable[[], bool] | None = None) -> Check:
     name = "node image"
     if shutil.which("mmdebstrap"):
         if host_mirror(DEFAULT_RELEASE):
-            return Check(name, "ok", "mmdebstrap can build it from this machine's Debian mirror")
+            return Diagnosis(
+                name, "ok", "mmdebstrap can build it from this machine's Debian mirror"
+            )
         finding = "mmdebstrap is installed, but apt has no Debian mirror"
     else:
         finding = "mmdebstrap is not installed"
     if (reachable or _registry_answers)():
-        return Check(name, "ok", f"a registry has {base_image(DEFAULT_RELEASE)} ({finding})")
-    return Check(
+        return Diagnosis(name, "ok", f"a registry has {base_image(DEFAULT_RELEASE)} ({finding})")
+    return Diagnosis(
         name,
         "warn",
         f"{finding}, and no registry has {base_image(DEFAULT_RELEASE)}",
@@ -178,17 +182,17 @@ def _registry_answers() -> bool:
         return False
 
 
-def inotify(file: Path = host_limits.INOTIFY) -> Check:
+def inotify(file: Path = host_limits.INOTIFY) -> Diagnosis:
     name, needed = "inotify instances", host_limits.INOTIFY_NEEDED
     try:
         current = int(file.read_text())
     except (OSError, ValueError):
-        return Check(name, "warn", "the limit cannot be read")
+        return Diagnosis(name, "warn", "the limit cannot be read")
     if current >= needed:
-        return Check(name, "ok", f"limit {current}")
+        return Diagnosis(name, "ok", f"limit {current}")
     if os.geteuid() == 0:
-        return Check(name, "ok", f"limit {current}; `provision up` raises it to {needed}")
-    return Check(
+        return Diagnosis(name, "ok", f"limit {current}; `provision up` raises it to {needed}")
+    return Diagnosis(
         name,
         "warn",
         f"limit {current}: too low for several nodes",
@@ -196,14 +200,16 @@ def inotify(file: Path = host_limits.INOTIFY) -> Check:
     )
 
 
-def ssh_client() -> Check:
+def ssh_client() -> Diagnosis:
     if (path := shutil.which("ssh")) is None:
-        return Check("ssh client", "warn", "not installed", "run `apt-get install openssh-client`")
+        return Diagnosis(
+            "ssh client", "warn", "not installed", "run `apt-get install openssh-client`"
+        )
     version = subprocess.run([path, "-V"], capture_output=True, text=True, check=False).stderr
-    return Check("ssh client", "ok", version.split(",")[0].strip())
+    return Diagnosis("ssh client", "ok", version.split(",")[0].strip())
 
 
-def kernel_features(name: str, lacking: Sequence[kernel.Feature]) -> Check:
+def kernel_features(name: str, lacking: Sequence[kernel.Feature]) -> Diagnosis:
     """Describe whether a kernel has all features that a cluster needs.
 
     Parameters:
@@ -211,10 +217,10 @@ def kernel_features(name: str, lacking: Sequence[kernel.Feature]) -> Check:
         lacking: features that the kernel does not have.
     """
     if not lacking:
-        return Check(name, "ok", "supports everything that a cluster needs")
+        return Diagnosis(name, "ok", "supports everything that a cluster needs")
     names = ", ".join(feature.name for feature in lacking)
     alternatives = [feature.instead for feature in lacking if feature.instead]
-    return Check(
+    return Diagnosis(
         name,
         "warn",
         f"does not support {kernel.unsupported(lacking)} (missing: {names})",
@@ -239,8 +245,8 @@ HYPERVISORS = (
 """Programs for virtual machines: name, commands, and how to install them."""
 
 
-def hypervisor(name: str, commands: Iterable[str], fix: str) -> Check:
+def hypervisor(name: str, commands: Iterable[str], fix: str) -> Diagnosis:
     for command in commands:
         if path := shutil.which(command):
-            return Check(name, "ok", path)
-    return Check(name, "warn", "not installed; only needed for VMs", fix)
+            return Diagnosis(name, "ok", path)
+    return Diagnosis(name, "warn", "not installed; only needed for VMs", fix)

@@ -108,7 +108,7 @@ def build_root(
     release: str,
     recipe: Path,
     mirror: Mirror,
-    say: Progress,
+    progress: Progress,
     *,
     take: Callable[[Iterator[bytes]], Result],
     discard: Callable[[Result], None],
@@ -135,7 +135,7 @@ def build_root(
         assert process.stdout is not None
         assert process.stderr is not None
         tail: deque[str] = deque(maxlen=12)
-        reporter = threading.Thread(target=_report_steps, args=(process.stderr, tail, say))
+        reporter = threading.Thread(target=_report_steps, args=(process.stderr, tail, progress))
         reporter.start()
         chunks = _Chunks(process.stdout)
         try:
@@ -179,13 +179,13 @@ def _in_memory(command: list[str]) -> list[str]:
     return command if trial.returncode else [*prefix, *command]
 
 
-def _report_steps(stream: IO[bytes], tail: deque[str], say: Progress) -> None:
+def _report_steps(stream: IO[bytes], tail: deque[str], progress: Progress) -> None:
     """Report mmdebstrap's steps, and keep its last lines for an error message."""
     for raw in stream:
         line = raw.decode(errors="replace").rstrip()
         tail.append(line)
         if line.startswith("I: ") and line.endswith("..."):
-            say("", f"node image: {line[3:].rstrip('.')}")
+            progress("", f"node image: {line[3:].rstrip('.')}")
 
 
 class _Chunks:

@@ -57,7 +57,9 @@ class StaticDriver:
     def check(self) -> list[str]:
         return []
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         users: dict[tuple[str, int], str] = {}
         for spec in specs:
             server = _server(spec)
@@ -68,7 +70,7 @@ class StaticDriver:
                 )
             users[place] = spec.name
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         """Adopt a server: read and pin its host key, and store how to reach it.
 
         Raises:
@@ -80,7 +82,7 @@ class StaticDriver:
         if keys and _expects_another_key(spec, keys):
             keys = ()  # the server was reinstalled
         if not keys:
-            key = self._pin(spec, server, say)
+            key = self._pin(spec, server, progress)
             if stored and key not in stored.host_keys and not _expects_key(spec):
                 raise MachineError(
                     f"{server.address}:{server.port} has the host key {fingerprint(key)}, "
@@ -147,7 +149,7 @@ class StaticDriver:
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str:
         return "the boot log of an existing server is not available"
 
-    def _pin(self, spec: MachineSpec, server: Endpoint, say: Progress) -> str:
+    def _pin(self, spec: MachineSpec, server: Endpoint, progress: Progress) -> str:
         """Return the host key to pin: the given one, or the server's if it is as expected."""
         if key := spec.options.get("host-key"):
             return " ".join(key.split()[:2])
@@ -177,7 +179,7 @@ class StaticDriver:
                 hint="check the server's address and fingerprint; nothing was sent to it",
             )
         how = "as expected" if expected else "pinned on first use; compare it with the server's"
-        say(spec.name, f"note: host key {key.split()[0]} {actual} ({how})")
+        progress(spec.name, f"note: host key {key.split()[0]} {actual} ({how})")
         return key
 
     def _read(self, cluster: ClusterSpec) -> dict[str, Endpoint]:

@@ -68,7 +68,7 @@ class CommandOutput:
             self._phases.append(phase)
         return phase
 
-    def say(self, machine: str, line: str) -> None:
+    def progress(self, machine: str, line: str) -> None:
         """Write a line. ``machine`` is "" if it concerns the whole cluster."""
         self._write([_progress_line(machine, line)])
 
@@ -119,7 +119,7 @@ class CommandOutput:
         """Return what the command waits for, for screens that show it."""
         phases = [phase for phase in list(self._phases) if not phase.ended]
         if self.verbosity:
-            return [entry for phase in phases for entry in phase.progress.under_way()]
+            return [entry for phase in phases for entry in phase.tracker.under_way()]
         return [UnderWay(phase.title, 0, phase.waiting_for(), phase.began) for phase in phases]
 
     def rows(self) -> list[PhaseRow]:
@@ -161,7 +161,7 @@ class PhaseOutput:
         self.ended = 0.0
         self.failed = False
         self.lines: list[Line] = []
-        self.progress = Progress()
+        self.tracker = Progress()
         self._output = output
         self._recorder = recorder
         self._detail = ""
@@ -180,7 +180,7 @@ class PhaseOutput:
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
         self.end(failed=error is not None)
 
-    def say(self, machine: str, line: str) -> None:
+    def progress(self, machine: str, line: str) -> None:
         """Show progress. ``machine`` is "" if it concerns the whole cluster."""
         if self._recorder and line.startswith("warning: "):
             message = line.removeprefix("warning: ")
@@ -195,7 +195,7 @@ class PhaseOutput:
         self._output.publish(event)
         if self._recorder:
             self._recorder(event)
-        self.progress.follow(event)
+        self.tracker.follow(event)
         match event:
             case events.PlayStarted():
                 self._hosts, self._detail = event.hosts, ""
@@ -227,7 +227,7 @@ class PhaseOutput:
 
     def waiting_for(self) -> str:
         """Return the task and the hosts that the phase waits for, or its last progress line."""
-        entries = self.progress.under_way()
+        entries = self.tracker.under_way()
         if not entries:
             return self._detail
         latest = entries[-1]

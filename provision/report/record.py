@@ -209,7 +209,7 @@ class NodeRecord:
     services: Mapping[str, int] = field(default_factory=dict)
 
 
-class Phase(Protocol):
+class ShownPhase(Protocol):
     """A phase of a command, as its output shows it."""
 
     title: str
@@ -237,7 +237,7 @@ class CommandRecord:
         self.ended = 0.0
         self.exit_code: int | None = None
         self.error = ""
-        self.phases: list[Phase] = []
+        self.phases: list[ShownPhase] = []
         self.runs: list[Recorder] = []
         self.checks: list[CheckRecord] = []
         self.drills: list[DrillRecord] = []

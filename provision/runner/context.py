@@ -214,7 +214,7 @@ class TaskContext:
 
     def sleep(self, seconds: float) -> None:
         """Wait. Raises KeyboardInterrupt if the user aborts the run."""
-        if self.run.cancelled.wait(seconds):
+        if self.run.canceled.wait(seconds):
             raise KeyboardInterrupt
 
 

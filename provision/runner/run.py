@@ -86,7 +86,7 @@ def run(
             )
     except KeyboardInterrupt:
         aborted = True
-        state.cancelled.set()
+        state.canceled.set()
         sessions.close()
         state.warn("aborted: the running tasks have been stopped")
     finally:

@@ -36,7 +36,7 @@ class RunState:
         no_play_had_hosts: No play has matched a host yet.
         unknown_names: Names in patterns that the inventory does not contain.
         failed, unreachable: Hosts that take no part in later plays.
-        cancelled: Set when the user aborts the run, which ends all waiting.
+        canceled: Set when the user aborts the run, which ends all waiting.
         pending_handlers: Notified handlers that have not run, in this run or in earlier ones.
         loaded: Task files and roles that includes have loaded.
         lock: Protects data that the threads of several hosts change.
@@ -70,7 +70,7 @@ class RunState:
         self.no_play_had_hosts = True
         self.unknown_names: set[str] = set()
         self.limited = inventory.limit(options.limit) if options.limit else None
-        self.cancelled = threading.Event()
+        self.canceled = threading.Event()
         self.lock = threading.RLock()
         self.connections = Connections(self.templar, options, self.is_implicit, self.warn)
         self.contents = Contents(options.vault)

@@ -1,1 +1,6 @@
-"""Connections to hosts, and sessions with the agent on them."""
+"""Connect to hosts, and run sessions with the agent on them.
+
+``pool`` keeps one session per ``target`` and opens it over ``ssh`` or a ``local`` process.
+``startup`` sends the ``payload`` and starts the agent, and ``agent_session`` exchanges requests and
+replies with it. ``remote`` holds the same sessions on the workers of a Dask cluster.
+"""

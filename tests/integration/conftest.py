@@ -134,7 +134,7 @@ def print_progress(machine: str, line: str) -> None:
 
 def image_with_docker() -> str:
     """Return the node image in which Docker and Consul are installed but not running."""
-    return bake("bookworm", {}, say=print_progress).image
+    return bake("bookworm", {}, progress=print_progress).image
 
 
 START_DOCKER = """

@@ -110,7 +110,7 @@ def main(
             sequence,
             completed=resume,
             seconds=seconds,
-            say=click.echo,
+            progress=click.echo,
             report=lambda outcome: append(outcome, results),
         )
         if report is not None:

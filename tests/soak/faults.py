@@ -41,10 +41,10 @@ class Fault:
 
 
 PAUSE = 60
-"""How many seconds a node is paused."""
+"""Seconds that a node is paused."""
 
 OUTAGE = 30
-"""How many seconds a fault of the network or of a disk lasts."""
+"""Seconds that a fault of the network or of a disk lasts."""
 
 
 def power_cut_of_all_machines(soak: SoakCluster, node: int) -> None:
@@ -449,7 +449,7 @@ FAULTS: Mapping[str, Fault] = {
     "Consul's data lost on one node": Fault(_damage(LOST_CONSUL_DATA)),
     "a manager's data damaged": Fault(_damage(DAMAGED_RAFT), managers=True),
     "one node left the swarm": Fault(_damage("docker swarm leave --force")),
-    "a manager's join failed half way": Fault(failed_join, managers=True),
+    "a manager's join failed halfway": Fault(failed_join, managers=True),
     "disk full where Consul keeps its data": Fault(full_disk_of_consul),
     "disk of the controller full": Fault(full_disk_of_the_controller),
     "read-only file system on one node": Fault(read_only_configuration),

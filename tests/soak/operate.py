@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.workload import Workload
 from tests.soak import stack
 from tests.soak.cluster import PROBE_IMAGE, SoakCluster, SoakFailure
@@ -119,7 +119,9 @@ def _services(view: ClusterView, state: State) -> Iterator[Finding]:
     manager = swarm.answering_manager(view)
     for service in state.services:
         workload = Workload(stack.service_name(service), service.replicas)
-        spec = engine(view, manager, f"/services/{workload.name}", f"read service {workload.name}")
+        spec = engine_request(
+            view, manager, f"/services/{workload.name}", f"read service {workload.name}"
+        )
         environment = spec["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
         if environment != [f"VERSION={service.version}"]:
             problem = f"does not have version {service.version}"

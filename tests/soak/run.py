@@ -62,7 +62,7 @@ def soak(
     *,
     completed: int = 0,
     seconds: float = math.inf,
-    say: Say,
+    progress: Say,
     report: Callable[[Outcome], object] = lambda outcome: None,
 ) -> Result:
     """Run a sequence of operations on a new cluster while writers run, then verify the cluster.
@@ -79,16 +79,16 @@ def soak(
     began = time.monotonic()
     if not completed:
         _create_cluster(cluster, up, start)
-        say(f"{start.nodes} nodes, bootstrapped, in {time.monotonic() - began:.0f} s")
+        progress(f"{start.nodes} nodes, bootstrapped, in {time.monotonic() - began:.0f} s")
     with writing(cluster.open, range(1, start.limits.managers + 1)) as writers:
         _wait_for_writes(writers)
         recorder = _Recorder(cluster, writers, seed, report)
         state, steps = _run_operations(
-            cluster, start, sequence, completed, began + seconds, say, recorder
+            cluster, start, sequence, completed, began + seconds, progress, recorder
         )
         for operation in closing(state):
             state, _ = _run_operation(cluster, state, operation)
-            say(f"  end  {operation}")
+            progress(f"  end  {operation}")
         _wait_for_writes(writers)
         for writer in writers:
             writer.stop()
@@ -106,7 +106,7 @@ def soak(
             failed_checks=failed_checks,
         )
     for line in _summary(result, state):
-        say(line)
+        progress(line)
     return result
 
 
@@ -125,7 +125,7 @@ def _run_operations(
     sequence: Sequence[Operation],
     completed: int,
     deadline: float,
-    say: Say,
+    progress: Say,
     recorder: _Recorder,
 ) -> tuple[State, list[tuple[str, float]]]:
     state, steps = start, []
@@ -134,7 +134,7 @@ def _run_operations(
             state = state_after(state, operation)
             continue
         if time.monotonic() > deadline:
-            say(f"time is up: {len(sequence) - number + 1} operations are left out")
+            progress(f"time is up: {len(sequence) - number + 1} operations are left out")
             break
         began = time.monotonic()
         try:
@@ -145,7 +145,7 @@ def _run_operations(
             raise SoakFailure(f"operation {number}, {operation}: {failure}") from failure
         seconds = round(time.monotonic() - began, 1)
         steps.append((str(operation), seconds))
-        say(f"{number:3}/{len(sequence)}  {operation!s:34} {seconds:7.1f} s")
+        progress(f"{number:3}/{len(sequence)}  {operation!s:34} {seconds:7.1f} s")
     return state, steps
 
 

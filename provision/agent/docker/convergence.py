@@ -9,7 +9,7 @@ from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 STABLE_SECONDS = 5.0
-"""How many seconds all tasks have to run, as with `docker service create`."""
+"""Seconds that all tasks must run, as with `docker service create`."""
 _PAUSED_STATES = ("paused", "rollback_paused")
 _POLL_INTERVAL = 0.3
 _MAX_SHOWN_ERRORS = 3  # how many different errors of a service's tasks are shown
@@ -20,7 +20,7 @@ Containers that start and exit do not count: they may need a service that is sti
 
 
 class Watch:
-    """Waits for services.
+    """Wait until services have converged.
 
     Parameters:
         title: their name in messages, such as ``stack shop``.

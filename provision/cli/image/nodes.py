@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from provision.cli.context import common_options
-from provision.cli.output import say, steps, table
+from provision.cli.output import progress, steps, table
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 
 release_option = click.option(
@@ -48,7 +48,7 @@ def node(release: str) -> None:
     from provision.machines.docker.engine import Engine
     from provision.machines.docker.node_image import NodeImages
 
-    click.echo(NodeImages(Engine()).ensure(release, say))
+    click.echo(NodeImages(Engine()).ensure(release, progress))
 
 
 @click.command("bake")
@@ -70,7 +70,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
         baked = build_image(
             release,
             parse_extra_vars(extra_vars),
-            say=output.say,
+            progress=output.progress,
             subscribers=[output],
             force=force,
         )
@@ -142,6 +142,6 @@ def box(
 
     provider = provider or ("virtualbox" if shutil.which("VBoxManage") else "libvirt")
     file = output or Path(f"{release}-{provider}.box")
-    digest = build(Box(provider, release, disk, include), file.absolute(), say)
+    digest = build(Box(provider, release, disk, include), file.absolute(), progress)
     click.echo(f"{file}: {file.stat().st_size >> 20} MiB, root sha256 {digest}")
     steps([(f"provision up --driver vagrant --image {file}", "create machines from it")])

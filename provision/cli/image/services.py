@@ -11,7 +11,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.operation import open_cluster
-from provision.cli.output import say, steps
+from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
 from provision.errors import UsageError
 
@@ -62,11 +62,11 @@ def push(
     code = 0
     for source in image_sources(cluster, images):
         for name in source.images:
-            say("", f"{name} from {source.location}")
+            progress("", f"{name} from {source.location}")
         if to_registry:
-            results = registry.publish(cluster, registry.registry_of(cluster), source, say)
+            results = registry.publish(cluster, registry.registry_of(cluster), source, progress)
         else:
-            results = push_to_nodes(cluster, source, nodes, say, check=check, force=force)
+            results = push_to_nodes(cluster, source, nodes, progress, check=check, force=force)
         for result in results:
             if result.error is not None:
                 code = max(code, result.error.exit_code)
@@ -244,7 +244,7 @@ def registry(
         running = registries.run(
             settings(ctx).workspace,
             cluster,
-            output.say,
+            output.progress,
             [output],
             node=node,
             host=host,

@@ -12,7 +12,7 @@ from provision.cli.console import open_output
 from provision.cli.context import common_options
 from provision.cli.machine import find_machine, find_machines, names_argument
 from provision.cli.operation import confirm
-from provision.cli.output import say
+from provision.cli.output import progress
 from provision.errors import UsageError
 
 
@@ -74,7 +74,7 @@ def rm(ctx: click.Context, /, names: tuple[str, ...], force: bool, yes: bool) ->
         )
     confirm(f"Remove {', '.join(names)} and all data on them?", yes=yes or force)
     for name in names:  # One at a time, because each removal changes the cluster's state.
-        remove(find_machine(ctx, name), force=force, say=say)
+        remove(find_machine(ctx, name), force=force, progress=progress)
 
 
 @click.command("provision")
@@ -130,7 +130,7 @@ def regenerate_certs(
         f"Replace certificates and restart Docker on {machine_names}?", yes=force, option="--force"
     )
     with open_output(ctx) as output:
-        regenerate(machines, client=client_certs, say=output.say, subscribers=[output])
+        regenerate(machines, client=client_certs, progress=output.progress, subscribers=[output])
 
 
 def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> None:
@@ -138,10 +138,10 @@ def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> N
 
     with open_output(ctx) as output:
         machines = find_machines(ctx, names)
-        start(machines, stop_first=stop_first, say=output.say, subscribers=[output])
+        start(machines, stop_first=stop_first, progress=output.progress, subscribers=[output])
 
 
 def _stop(ctx: click.Context, names: tuple[str, ...], *, kill: bool) -> None:
     from provision.cluster.machine.lifecycle import stop
 
-    stop(find_machines(ctx, names), kill=kill, say=say)
+    stop(find_machines(ctx, names), kill=kill, progress=progress)

@@ -139,7 +139,7 @@ def create(ctx: click.Context, /, **options: Any) -> None:
             settings(ctx).workspace,
             cluster,
             _machine_options(options),
-            say=output.say,
+            progress=output.progress,
             subscribers=[output],
         )
     name = created.name

@@ -101,7 +101,7 @@ def restore(work: ConsulOperation, file: Path) -> None:
     work.require([consul.leader, consul.autopilot])
     server = find(cluster, None)
     _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
-    work.say("restored the snapshot; updating tokens and agents")
+    work.progress("restored the snapshot; updating tokens and agents")
     is_foreign = cluster.consul is not None and not _knows_token(work, server)
     if is_foreign:
         _create_management_token(work, server)

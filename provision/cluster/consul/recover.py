@@ -101,7 +101,7 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
                 hint="run `journalctl -u consul` on the servers to see why",
             )
         time.sleep(0.5)
-    work.say(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
+    work.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
 
 
 def _acknowledges(work: ConsulOperation, server: Node) -> bool:

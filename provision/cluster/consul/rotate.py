@@ -33,15 +33,15 @@ def gossip(work: ConsulOperation) -> None:
     store, server = work.cluster.store, work.view.servers[0]
     new = new_secret()
     _keyring(work, server, "POST", new)
-    work.say("installed the new gossip key")
+    work.progress("installed the new gossip key")
     _wait_for_key(work, server, new)
     store.write_secrets({**store.read_secrets(), GOSSIP_KEY: new})
     _keyring(work, server, "PUT", new)
-    work.say("all nodes use the new gossip key")
+    work.progress("all nodes use the new gossip key")
     work.play("consul")
     for old in sorted(_keys(work, server) - {new}):
         _keyring(work, server, "DELETE", old)
-    work.say("removed the old gossip key")
+    work.progress("removed the old gossip key")
     work.settle()
 
 
@@ -58,10 +58,10 @@ def tokens(work: ConsulOperation) -> None:
     new = new_secret()
     authority = work.cluster.consul.management
     work.play("consul_tokens", {"consul_acl_seed": new, "consul_authority_token": authority})
-    work.say("created new tokens")
+    work.progress("created new tokens")
     store.write_secrets({**store.read_secrets(), ACL_SEED: new})
     work.play("consul")
-    work.say("all agents use the new tokens; removed the old ones")
+    work.progress("all agents use the new tokens; removed the old ones")
     work.settle()
 
 
@@ -83,7 +83,7 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
     if not authority:
         consul_tls.ensure(cluster, renew=True)
         work.play("consul")
-        work.say("all servers have new certificates")
+        work.progress("all servers have new certificates")
         work.settle()
         return
     # The first certificate in ca.pem belongs to the authority that signs. The new authority is
@@ -98,17 +98,17 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
     if new.key != old.key:
         store.write_file(files.authority[0], old.certificate + new.certificate)
         work.play("consul")
-        work.say("all nodes also trust the new certificate authority")
+        work.progress("all nodes also trust the new certificate authority")
         combined = x509.Pair(new.certificate + old.certificate, new.key)
         files.write(store.write_file, files.authority, combined)
     consul_tls.ensure(cluster)
     work.play("consul")
-    work.say("all servers have certificates of the new authority")
+    work.progress("all servers have certificates of the new authority")
     store.write_file(files.authority[0], new.certificate)
     work.play("consul")
     for path in next_authority:
         path.unlink()
-    work.say("no node trusts the old authority anymore")
+    work.progress("no node trusts the old authority anymore")
     work.settle()
 
 
@@ -128,7 +128,7 @@ def every_secret(work: ConsulOperation) -> None:
     for token in acl_tokens:
         description, accessor = token["Description"], token["AccessorID"]
         if accessor != _ANONYMOUS and not description.startswith("provision: "):
-            work.say(
+            work.progress(
                 f"the token '{description}' is still valid, because provision did not create it; "
                 f"run `provision consul --management acl token delete -id {accessor}` if nobody "
                 "needs it"

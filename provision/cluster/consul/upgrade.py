@@ -33,17 +33,17 @@ def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str,
     _refuse_older(requested, previous)
     nodes = [n for n in _order(work.view) if not requested or previous[n.name] != requested]
     if not nodes:
-        work.say(f"all nodes already run {requested}")
+        work.progress(f"all nodes already run {requested}")
         return previous
     time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
     file = work.cluster.store.directory / "backups" / f"consul-{time_of_backup}.snap"
     backup.save(work.cluster, file)
-    work.say(f"saved a snapshot in {file}")
+    work.progress(f"saved a snapshot in {file}")
     for node in nodes:
         work.play("consul_upgrade", variables, limit=[node.name])
         _wait_until_caught_up(work.view, node)
         version = _version(work.view, node)
-        work.say(f"{node.name}: {previous[node.name]} -> {version}")
+        work.progress(f"{node.name}: {previous[node.name]} -> {version}")
         if requested and version != requested:
             raise MachineError(
                 f"Consul {version} runs instead of {requested}",

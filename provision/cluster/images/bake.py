@@ -83,7 +83,7 @@ def with_baked_images(
     specs: Sequence[MachineSpec],
     variables: Mapping[str, Any],
     *,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
 ) -> list[MachineSpec]:
     """Select a baked image for each new container node, and bake missing images.
@@ -114,7 +114,7 @@ def with_baked_images(
         key = f"{release} {json.dumps(software, sort_keys=True, default=str)}"
         if key not in images:
             images[key] = bake(
-                release, software, options=options, say=say, subscribers=subscribers
+                release, software, options=options, progress=progress, subscribers=subscribers
             ).image
         machines.append(dataclasses.replace(spec, image=images[key]))
     return machines
@@ -138,7 +138,7 @@ def bake(
     variables: Mapping[str, Any],
     *,
     options: Mapping[str, str] | None = None,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
     force: bool = False,
 ) -> Baked:
@@ -161,7 +161,7 @@ def bake(
     options = options or {}
     engine = Engine(options)
     software = software_variables(variables)
-    base = NodeImages(engine, options.get("image-source", "auto")).ensure(release, say)
+    base = NodeImages(engine, options.get("image-source", "auto")).ensure(release, progress)
     tag = _fingerprint(base, software)
     image = f"{baked_image.BAKED_REPOSITORY}:{release}-{tag}"
     if not force and baked_image.use(engine, image):
@@ -169,16 +169,18 @@ def bake(
     workspace = cache_directory() / "bake"
     workspace.mkdir(exist_ok=True)
     lock = workspace / f"{tag}.lock"
-    with file_lock(lock, lambda pid: say("", f"waiting for process {pid}, which bakes {image}")):
+    with file_lock(
+        lock, lambda pid: progress("", f"waiting for process {pid}, which bakes {image}")
+    ):
         if not force and baked_image.use(engine, image):  # created while this process waited
             return Baked(image, is_new=False)
         remove_abandoned(workspace)
-        say("", "installing Docker and Consul once, on a temporary node")
+        progress("", "installing Docker and Consul once, on a temporary node")
         cluster = _temporary_cluster(workspace, f"bake-{tag}", release, options, engine)
         try:
             with cluster.store.lock():
-                _install(cluster, software, say, subscribers)
-                say("", f"saving the result as {image}")
+                _install(cluster, software, progress, subscribers)
+                progress("", f"saving the result as {image}")
                 baked_image.commit(engine, cluster.nodes[0].name, image, base)
         finally:
             remove_abandoned(workspace)
@@ -192,7 +194,7 @@ def remove_abandoned(workspace: Path | None = None) -> None:
     workspace = workspace or cache_directory() / "bake"
     for name in ClusterStore.names(workspace):
         with suppress(ProvisionError):  # The node may be in use. The next run tries again.
-            down(workspace, name, say=lambda machine, line: None)
+            down(workspace, name, progress=lambda machine, line: None)
 
 
 def _temporary_cluster(
@@ -210,11 +212,14 @@ def _temporary_cluster(
 
 
 def _install(
-    cluster: Cluster, variables: Mapping[str, Any], say: Progress, subscribers: Sequence[Subscriber]
+    cluster: Cluster,
+    variables: Mapping[str, Any],
+    progress: Progress,
+    subscribers: Sequence[Subscriber],
 ) -> None:
     specs = cluster.shape.specs(cluster.name)
-    prepare(cluster, specs, say)
-    create_missing(cluster, specs, say)
+    prepare(cluster, specs, progress)
+    create_missing(cluster, specs, progress)
     tls.ensure(cluster)
     variables = {**variables, "docker_start": False}
     run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables)

@@ -75,7 +75,7 @@ def push(
     cluster: Cluster,
     source: ImageSource,
     nodes: Sequence[str],
-    say: Say,
+    progress: Say,
     *,
     check: bool = False,
     force: bool = False,
@@ -94,15 +94,15 @@ def push(
     lacking = [state for state in states if not isinstance(state, Pushed)]
     for result in results:
         if result.error is None:
-            say(result.node, "already has the image")
+            progress(result.node, "already has the image")
     if check:
         results += [Pushed(node, "would be loaded") for node, _ in lacking]
     elif lacking:
-        results += _send(source, lacking, say)
+        results += _send(source, lacking, progress)
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
-def copy_to_new_nodes(cluster: Cluster, say: Say) -> list[str]:
+def copy_to_new_nodes(cluster: Cluster, progress: Say) -> list[str]:
     """Copy the images of services to nodes that lack them and cannot pull them from a registry.
 
     Otherwise, nodes that were added after `image push` could not run the services' tasks. If a copy
@@ -124,12 +124,12 @@ def copy_to_new_nodes(cluster: Cluster, say: Say) -> list[str]:
         if source is None or source.is_in_registry():
             continue
         try:
-            results = push(cluster, source, nodes, say)
+            results = push(cluster, source, nodes, progress)
         except ProvisionError as error:  # The manager has stopped sending the image.
             results = [Pushed(node, "failed", error=error) for node in nodes]
         for result in results:
             if result.error:
-                say(result.node, f"warning: cannot copy image {image}: {result.error}")
+                progress(result.node, f"warning: cannot copy image {image}: {result.error}")
         if any(result.outcome == "loaded" for result in results):
             copied.append(image)
     return copied
@@ -165,18 +165,20 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
     return bool(images) and all(find_same(engine, name, content) for name, content in images)
 
 
-def _send(source: ImageSource, lacking: Sequence[tuple[str, Engine]], say: Say) -> list[Pushed]:
+def _send(
+    source: ImageSource, lacking: Sequence[tuple[str, Engine]], progress: Say
+) -> list[Pushed]:
     pipes = [Pipe() for _ in lacking]
     fanout = Fanout(pipes)
     finished = threading.Event()
-    progress = threading.Thread(
-        target=_show_progress, args=(fanout, source.size, finished, say), daemon=True
+    reporter = threading.Thread(
+        target=_show_progress, args=(fanout, source.size, finished, progress), daemon=True
     )
-    progress.start()
+    reporter.start()
     try:
         with ThreadPoolExecutor(len(lacking)) as pool:
             loads = [
-                pool.submit(_load, node, engine, pipe, source, say)
+                pool.submit(_load, node, engine, pipe, source, progress)
                 for (node, engine), pipe in zip(lacking, pipes, strict=True)
             ]
             try:
@@ -189,10 +191,10 @@ def _send(source: ImageSource, lacking: Sequence[tuple[str, Engine]], say: Say) 
             return [load.result() for load in loads]
     finally:
         finished.set()
-        progress.join()
+        reporter.join()
 
 
-def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, say: Say) -> Pushed:
+def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: Say) -> Pushed:
     began = time.monotonic()
     try:
         with engine_errors(node):
@@ -206,19 +208,19 @@ def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, say: Say) 
     finally:
         pipe.close_reader()
     seconds = time.monotonic() - began
-    say(node, f"loaded in {seconds:.1f} s")
+    progress(node, f"loaded in {seconds:.1f} s")
     return Pushed(node, "loaded", seconds)
 
 
-def _show_progress(fanout: Fanout, size: int, finished: threading.Event, say: Say) -> None:
+def _show_progress(fanout: Fanout, size: int, finished: threading.Event, progress: Say) -> None:
     reported = -1
     while not finished.wait(_PROGRESS_INTERVAL):
         if fanout.is_complete:
-            say("", f"sent all {fanout.sent >> 20} MiB; the nodes are unpacking the image")
+            progress("", f"sent all {fanout.sent >> 20} MiB; the nodes are unpacking the image")
             return
         if fanout.sent != reported:
             reported = fanout.sent
-            say("", f"sent {reported >> 20} of about {size >> 20} MiB")
+            progress("", f"sent {reported >> 20} of about {size >> 20} MiB")
 
 
 _MAX_BUFFERED_CHUNKS = 16

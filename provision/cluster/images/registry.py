@@ -99,7 +99,7 @@ def _declare(
 def run(
     workspace: Path,
     name: str,
-    say: Say,
+    progress: Say,
     subscribers: Sequence[Subscriber] = (),
     *,
     node: str | None = None,
@@ -132,7 +132,7 @@ def run(
             ),
         )
         if registry.image == DEFAULT_IMAGE:
-            _load_default_image(cluster, registry.node, say)
+            _load_default_image(cluster, registry.node, progress)
         with SessionPool() as sessions:
             run_playbooks(
                 cluster,
@@ -144,13 +144,15 @@ def run(
     return registry
 
 
-def publish(cluster: Cluster, registry: Registry, source: ImageSource, say: Say) -> list[Pushed]:
+def publish(
+    cluster: Cluster, registry: Registry, source: ImageSource, progress: Say
+) -> list[Pushed]:
     """Push images to the registry through the Engine of its node, and return that node's result.
 
     Raises:
         TaskFailed: the registry or the Engine refused the images.
     """
-    results = push(cluster, source, [registry.node], say)
+    results = push(cluster, source, [registry.node], progress)
     if any(result.error for result in results):
         return results
     engine = engine_of(cluster, registry.node).waiting()
@@ -160,23 +162,23 @@ def publish(cluster: Cluster, registry: Registry, source: ImageSource, say: Say)
         with engine_errors(registry.node):
             images.tag(engine, name, repository, tag)
             is_new = images.push(engine, target)
-        say(registry.node, f"{target}: {'pushed' if is_new else 'already in the registry'}")
+        progress(registry.node, f"{target}: {'pushed' if is_new else 'already in the registry'}")
     return results
 
 
-def _load_default_image(cluster: Cluster, node: str, say: Say) -> None:
+def _load_default_image(cluster: Cluster, node: str, progress: Say) -> None:
     with engine_errors(node):
         if images.find_image(engine_of(cluster, node), DEFAULT_IMAGE) is not None:
             return
     with tempfile.TemporaryDirectory(prefix="provision-registry-") as scratch:
         archive = Path(scratch, "registry.tar")
-        say("", f"packing Debian's {PACKAGE} as {DEFAULT_IMAGE}")
+        progress("", f"packing Debian's {PACKAGE} as {DEFAULT_IMAGE}")
         tree = Tree()
         folder = Path(scratch, "deb")
         folder.mkdir()
         add_package(tree, PACKAGE, folder)
         pack(DEFAULT_IMAGE, tree, Settings(entrypoint=["/usr/bin/docker-registry"]), archive)
-        for result in push(cluster, archive_source(archive), [node], say):
+        for result in push(cluster, archive_source(archive), [node], progress):
             if result.error is not None:
                 raise result.error
 

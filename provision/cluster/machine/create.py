@@ -57,7 +57,7 @@ def create(
     cluster_name: str,
     machine: MachineOptions,
     *,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
 ) -> ClusterMachine:
     """Create a machine or use an existing server, and install Docker with TLS.
@@ -76,11 +76,13 @@ def create(
         )
     store = ClusterStore(workspace, cluster_name)
     with store.lock():
-        cluster = _declare(store, machine, say)
+        cluster = _declare(store, machine, progress)
         specs = [spec for spec in cluster.shape.specs(cluster.name) if spec.name == machine.name]
-        prepare(cluster, specs, say)
-        specs = with_baked_images(cluster, specs, machine.engine, say=say, subscribers=subscribers)
-        create_missing(cluster, specs, say)
+        prepare(cluster, specs, progress)
+        specs = with_baked_images(
+            cluster, specs, machine.engine, progress=progress, subscribers=subscribers
+        )
+        create_missing(cluster, specs, progress)
         tls.ensure(cluster)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
@@ -91,11 +93,11 @@ def create(
     return created
 
 
-def _declare(store: ClusterStore, machine: MachineOptions, say: Progress) -> Cluster:
+def _declare(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:
     """Return the cluster with the machine in its shape."""
     state = store.read()
     present = Shape(**state.shape) if state is not None else None
-    entry = _entry(state, present, machine, say)
+    entry = _entry(state, present, machine, progress)
     if present is None:
         shape = Shape(nodes=0, managers=1, named=(entry,))
     else:
@@ -108,7 +110,7 @@ def _declare(store: ClusterStore, machine: MachineOptions, say: Progress) -> Clu
 
 
 def _entry(
-    state: ClusterState | None, shape: Shape | None, machine: MachineOptions, say: Progress
+    state: ClusterState | None, shape: Shape | None, machine: MachineOptions, progress: Progress
 ) -> Named:
     """Return the machine's entry in the shape, and refuse changes that need a new machine."""
     named = {entry.name: entry for entry in shape.named} if shape else {}
@@ -136,7 +138,7 @@ def _entry(
         driver = state.driver
     if driver is None:
         driver, reason = choose_driver()
-        say("", f"driver {driver}: {reason}")
+        progress("", f"driver {driver}: {reason}")
     used = {entry.index for entry in named.values()}
     free = next(index for index in itertools.count(FIRST_NAMED_INDEX) if index not in used)
     return Named(

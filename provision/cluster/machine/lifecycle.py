@@ -21,7 +21,7 @@ def start(
     machines: Sequence[ClusterMachine],
     *,
     stop_first: bool = False,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Start machines. Those of the same cluster start together, because managers need a quorum.
@@ -33,23 +33,23 @@ def start(
     """
     for group in by_cluster(machines):
         if stop_first:
-            stop(group, say=say)
+            stop(group, progress=progress)
         with open_for_change(group) as cluster:
-            _start([machine.name for machine in group], cluster, say, subscribers)
+            _start([machine.name for machine in group], cluster, progress, subscribers)
 
 
 def _start(
-    names: Sequence[str], cluster: Cluster, say: Progress, subscribers: Sequence[Subscriber]
+    names: Sequence[str], cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
 ) -> None:
     def power_on(name: str) -> None:
         cluster.endpoints[name] = cluster.driver.start(cluster.spec, name)
-        say(name, f"running at {cluster.endpoints[name].address}")
+        progress(name, f"running at {cluster.endpoints[name].address}")
 
     failures = on_each_machine(names, power_on)
     cluster.save()
     for grant in Grants(cluster.store).all():
         if grant.revoked:
-            say(
+            progress(
                 ", ".join(names),
                 f"warning: {grant.name} may still have access; run `provision cluster revoke "
                 f"{grant.name}` again",
@@ -58,11 +58,11 @@ def _start(
     raise_failures(failures, "could not be started")
     renewed = [name for name in names if name in issued]
     if renewed:
-        say(", ".join(renewed), "new certificate: the address or the expiry date has changed")
+        progress(", ".join(renewed), "new certificate: the address or the expiry date has changed")
         run_playbooks(cluster, ["tls"], subscribers=subscribers, limit=renewed)
 
 
-def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, say: Progress) -> None:
+def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Progress) -> None:
     """Stop machines. Those of the same cluster stop at the same time.
 
     Parameters:
@@ -76,13 +76,13 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, say: Progres
 
             def power_off(name: str, cluster: Cluster = cluster) -> None:
                 cluster.driver.stop(cluster.spec, name, kill=kill)
-                say(name, "killed" if kill else "stopped")
+                progress(name, "killed" if kill else "stopped")
 
             failures = on_each_machine([machine.name for machine in group], power_off)
         raise_failures(failures, "could not be stopped")
 
 
-def remove(machine: ClusterMachine, *, force: bool = False, say: Progress) -> None:
+def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
     """Remove a machine from the cluster, and destroy it unless it is an existing server.
 
     Parameters:
@@ -101,21 +101,21 @@ def remove(machine: ClusterMachine, *, force: bool = False, say: Progress) -> No
         except ProvisionError as error:
             if not force:
                 raise
-            say(name, f"removed from the cluster, but not destroyed: {error}")
+            progress(name, f"removed from the cluster, but not destroyed: {error}")
         del cluster.endpoints[name]
         forget(cluster, name)
         entries = {entry.name: entry for entry in cluster.shape.named}
         if cluster.shape.total == 1 and name in entries:
             cluster.driver.cleanup(cluster.spec)
             cluster.store.remove()
-            say(name, "removed")
+            progress(name, "removed")
             return
         if name in entries:
             cluster.shape = cluster.shape.without(entries[name].index)
         cluster.save()
-    say(name, "removed")
+    progress(name, "removed")
     if name not in entries:
-        say(name, "the node is still declared; run `provision up` to create it again")
+        progress(name, "the node is still declared; run `provision up` to create it again")
 
 
 def _refuse_swarm_member(machine: ClusterMachine) -> None:
@@ -137,7 +137,7 @@ def regenerate(
     machines: Sequence[ClusterMachine],
     *,
     client: bool = False,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Issue new server certificates, and restart the affected Docker Engines one after another.
@@ -154,9 +154,9 @@ def regenerate(
             names = [machine.name for machine in group]
             issued = tls.ensure(cluster, renew=names, renew_client=client)
             for name in issued.servers:
-                say(name, "new certificate")
+                progress(name, "new certificate")
             if issued.client:
-                say("", f"cluster {cluster.name}: new client certificate")
+                progress("", f"cluster {cluster.name}: new client certificate")
             run_playbooks(cluster, ["tls"], subscribers=subscribers, limit=issued.servers)
 
 

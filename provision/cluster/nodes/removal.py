@@ -70,7 +70,7 @@ def remove(
     shape = cluster.shape.with_availability(node.name, "active").with_labels(node.name, {})
     cluster.shape = shape.without(index)
     cluster.save()
-    work.say(f"{node.name}: removed")
+    work.progress(f"{node.name}: removed")
 
 
 def remove_from_clusters(
@@ -83,12 +83,12 @@ def remove_from_clusters(
     is_reachable = _is_reachable(work, node, force=force)
     state = cluster_state(work)
     for cost in state.require(node, f"remove {node.name}", force=force_cost):
-        work.say(cost)
+        work.progress(cost)
     if state.members is not None:
         swarm_departure.leave(work, node, is_reachable=is_reachable, wait=wait)
     if state.consul is not None:
         consul_departure.leave(work, node, is_reachable=is_reachable)
-        work.say(f"{node.name}: left Consul")
+        work.progress(f"{node.name}: left Consul")
     return state
 
 
@@ -108,12 +108,12 @@ def update_consul(work: Operation) -> None:
         return
     if findings := view.for_each(view.nodes, view.check_connection):
         names = ", ".join(finding.node for finding in findings)
-        work.say(
+        work.progress(
             f"{names} did not answer; run `provision bootstrap` later to update Consul on all nodes"
         )
         return
     work.play("consul")
-    work.say("updated Consul's configuration and tokens")
+    work.progress("updated Consul's configuration and tokens")
 
 
 def _is_reachable(work: Operation, node: Node, *, force: bool) -> bool:

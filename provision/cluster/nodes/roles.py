@@ -30,7 +30,7 @@ def promote(work: Operation, node: Node) -> None:
     cluster.save()
     consul_tls.ensure(cluster)
     converge(work, parts)
-    work.say(f"{node.name}: promoted to manager and Consul server")
+    work.progress(f"{node.name}: promoted to manager and Consul server")
 
 
 def demote(work: Operation, node: Node, *, force: bool = False) -> None:
@@ -45,7 +45,7 @@ def demote(work: Operation, node: Node, *, force: bool = False) -> None:
     """
     state = cluster_state(work)
     for cost in state.require(node, f"demote {node.name}", force=force):
-        work.say(cost)
+        work.progress(cost)
     if findings := work.view.check_connection(node):
         raise UsageError(
             f"{node.name} does not answer: {findings[0].reason}",
@@ -64,7 +64,7 @@ def demote(work: Operation, node: Node, *, force: bool = False) -> None:
     cluster.save()
     converge(work, state.parts)
     if state.consul is not None:
-        work.say(f"{node.name}: now a Consul client")
+        work.progress(f"{node.name}: now a Consul client")
 
 
 def converge(work: Operation, parts: list[str]) -> None:

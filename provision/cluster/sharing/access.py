@@ -51,7 +51,7 @@ def grant(
     person: str,
     ssh_keys: Sequence[str],
     *,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
 ) -> AccessChange:
     """Grant a person access to all nodes, with SSH keys and a client certificate.
@@ -68,7 +68,7 @@ def grant(
         cluster.require_machines()
         granted = Grants(cluster.store).add(person, ssh_keys)
         tls.ensure(cluster)
-        with closing(_NodeAccess(cluster, say, subscribers)) as access:
+        with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
         return AccessChange(cluster, granted, nodes_refusing(cluster, granted))
 
@@ -78,7 +78,7 @@ def revoke(
     name: str,
     person: str,
     *,
-    say: Progress,
+    progress: Progress,
     subscribers: Sequence[Subscriber] = (),
     rotate: bool = False,
 ) -> AccessChange:
@@ -102,7 +102,7 @@ def revoke(
         grants.mark_revoked(revoked)
         grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
         tls.ensure(cluster)
-        with closing(_NodeAccess(cluster, say, subscribers)) as access:
+        with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
             access.replace_join_tokens()
             findings = nodes_accepting(cluster, revoked)
@@ -119,8 +119,10 @@ class _NodeAccess:
     A failure on one node is only reported, because the final check finds it again.
     """
 
-    def __init__(self, cluster: Cluster, say: Progress, subscribers: Sequence[Subscriber]) -> None:
-        self._cluster, self._say, self._subscribers = cluster, say, subscribers
+    def __init__(
+        self, cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
+    ) -> None:
+        self._cluster, self._progress, self._subscribers = cluster, progress, subscribers
         self._sessions = SessionPool()
 
     def update_nodes(self) -> None:
@@ -139,16 +141,16 @@ class _NodeAccess:
                 limit=limit,
             )
         except ProvisionError as error:
-            self._say(" ".join(limit), f"{playbook}: {error}")
+            self._progress(" ".join(limit), f"{playbook}: {error}")
 
     def replace_join_tokens(self) -> None:
         work = SwarmOperation(
-            self._cluster, self._sessions, lambda line: self._say("", line), self._subscribers
+            self._cluster, self._sessions, lambda line: self._progress("", line), self._subscribers
         )
         try:
             credentials.rotate_tokens(work)
         except NoAnswer as error:
-            self._say("", f"the swarm's join tokens were not replaced: {error}")
+            self._progress("", f"the swarm's join tokens were not replaced: {error}")
 
     def replace_consul_secrets(self) -> None:
         with convert_no_answer():
@@ -156,7 +158,7 @@ class _NodeAccess:
                 ConsulOperation(
                     self._cluster,
                     self._sessions,
-                    lambda line: self._say("", line),
+                    lambda line: self._progress("", line),
                     self._subscribers,
                 )
             )

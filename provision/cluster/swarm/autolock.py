@@ -17,7 +17,7 @@ from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED_KEY_MARKER, KEY_FILE
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.verify.checks.base import TIMED_OUT, Check, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 KEY = "swarm_unlock_key"
@@ -168,7 +168,7 @@ def _may_need_previous_key(view: ClusterView) -> bool:
 def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Finding]:
     """Yield a finding if a manager's private key does not match the autolock setting."""
     try:
-        info = engine(view, node, "/info", "ask its Docker Engine")
+        info = engine_request(view, node, "/info", "ask its Docker Engine")
     except NoAnswer:
         return  # The manager gets the change when it works again.
     if not (info.get("Swarm") or {}).get("ControlAvailable"):
@@ -220,7 +220,7 @@ def unlock(work: Operation) -> Sequence[Node]:
                 hint=_QUORUM_HINT,
             )
     for node in locked:
-        work.say(f"{node.name}: unlocked")
+        work.progress(f"{node.name}: unlocked")
     return locked
 
 
@@ -228,7 +228,7 @@ def _unlock(view: ClusterView, node: Node, saved_keys: Sequence[str]) -> list[Fi
     for key in saved_keys:
         body = {"UnlockKey": key}
         try:
-            engine(view, node, "/swarm/unlock", "unlock itself", method="POST", body=body)
+            engine_request(view, node, "/swarm/unlock", "unlock itself", method="POST", body=body)
             return []
         except NoAnswer as error:
             reason = error.finding.reason

@@ -12,7 +12,7 @@ from provision.cluster.swarm.members import answering_manager
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 
 ROLES = ("worker", "manager")
 
@@ -45,7 +45,7 @@ def rotate_tokens(work: SwarmOperation, roles: Collection[str] = ROLES) -> None:
     args = {f"rotate_{role}_token": True for role in roles}
     work.module(answering_manager(work.view), "docker_swarm", args)
     for role in roles:
-        work.say(f"new {role} token")
+        work.progress(f"new {role} token")
 
 
 def mask(token: str) -> str:
@@ -76,14 +76,14 @@ def rotate_authority(work: SwarmOperation) -> None:
     manager = answering_manager(work.view)
     settings = _swarm(work.view, manager)
     if settings.get("RootRotationInProgress"):
-        work.say("continuing the interrupted rotation of the CA")
+        work.progress("continuing the interrupted rotation of the CA")
     else:
         work.require([swarm.nodes])
         rotations = int((settings["Spec"].get("CAConfig") or {}).get("ForceRotate") or 0)
         work.module(manager, "docker_swarm", {"ca_force_rotate": rotations + 1})
-        work.say("the swarm has a new CA")
+        work.progress("the swarm has a new CA")
     _wait_for_certificates(work, manager)
-    work.say("all nodes trust only the new CA; there are new join tokens")
+    work.progress("all nodes trust only the new CA; there are new join tokens")
     work.settle()
 
 
@@ -92,7 +92,7 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
     while True:
         try:
             settings = _swarm(work.view, manager)
-            rows = engine(work.view, manager, "/nodes", "list the swarm's nodes")
+            rows = engine_request(work.view, manager, "/nodes", "list the swarm's nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if time.monotonic() > deadline:
                 raise
@@ -101,7 +101,7 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
         missing = [r["Description"]["Hostname"] for r in rows if not _has_certificate(r, settings)]
         if len(rows) - len(missing) > reported:
             reported = len(rows) - len(missing)
-            work.say(f"{reported} of {len(rows)} nodes have a certificate of the new CA")
+            work.progress(f"{reported} of {len(rows)} nodes have a certificate of the new CA")
         in_progress = settings.get("RootRotationInProgress")
         if not missing and not in_progress and all(_trusts_ca(row, settings) for row in rows):
             return
@@ -128,4 +128,4 @@ def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
 
 
 def _swarm(view: ClusterView, manager: Node) -> dict[str, Any]:
-    return dict(engine(view, manager, "/swarm", "read the swarm's settings"))
+    return dict(engine_request(view, manager, "/swarm", "read the swarm's settings"))

@@ -70,7 +70,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAI
     for entry in entries:
         _remove_entry(work, manager, entry, force=not is_reachable)
     if entries or state not in ("inactive", ""):
-        work.say(f"{node.name}: left the swarm")
+        work.progress(f"{node.name}: left the swarm")
 
 
 def demote(work: Operation, manager: Node, entry: Member) -> None:
@@ -78,7 +78,7 @@ def demote(work: Operation, manager: Node, entry: Member) -> None:
     if entry.role == "manager" or entry.manager:
         args = {"hostname": entry.id, "role": "worker"}
         _retry(lambda: work.module(manager, "docker_node", args))
-        work.say(f"{entry.name}: demoted to worker")
+        work.progress(f"{entry.name}: demoted to worker")
 
 
 def _remove_entry(work: Operation, manager: Node, entry: Member, *, force: bool) -> None:

@@ -11,7 +11,7 @@ from provision.cluster.swarm.members import active, answering_manager, member, t
 from provision.errors import MachineError
 from provision.terminal import quantity
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 
 DRAIN_TIMEOUT = 180.0
 """Seconds to wait until the tasks of a drained node run on other nodes."""
@@ -64,7 +64,7 @@ def _set(work: Operation, manager: Node, node: Node, identity: str, availability
     args = {"hostname": identity, "availability": availability}
     changed = work.module(manager, "docker_node", args)["changed"]
     state = {"drain": "drained", "pause": "paused", "active": "active"}[availability]
-    work.say(f"{node.name}: {'' if changed else 'already '}{state}")
+    work.progress(f"{node.name}: {'' if changed else 'already '}{state}")
 
 
 def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]:
@@ -84,7 +84,7 @@ def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]
 
 def _specs(view: ClusterView, manager: Node) -> dict[str, Any]:
     """Return the swarm's services by ID."""
-    services = engine(view, manager, "/services", "list the swarm's services")
+    services = engine_request(view, manager, "/services", "list the swarm's services")
     return {service["ID"]: service["Spec"] for service in services}
 
 
@@ -107,7 +107,7 @@ def _wait(
             )
         time.sleep(POLL_INTERVAL)
     if moving:
-        work.say(f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere")
+        work.progress(f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere")
 
 
 def _pending_moves(
@@ -168,4 +168,4 @@ def change_labels(
     args = {"hostname": identity, "labels": dict(new), "labels_to_remove": list(removed)}
     labels = work.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}
     text = ", ".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    work.say(f"{node.name}: {text or 'no labels'}")
+    work.progress(f"{node.name}: {text or 'no labels'}")

@@ -26,7 +26,7 @@ from provision.cluster.swarm.state import (
 )
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import TIMED_OUT, NoAnswer, Node
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 STEP_DOWN_TIMEOUT = 30.0
@@ -137,9 +137,9 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
     file = backup.new_file(work.cluster)
     # Docker can keep running: without a quorum, only elections are written to the log.
     backup.save(work, file, node=node, running=True)
-    work.say(f"the previous state is saved in {file}")
+    work.progress(f"the previous state is saved in {file}")
     force_new_cluster(work, node)
-    work.say(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
+    work.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     dropped = {copy.identity.node for copy in loss.dropped}
     lost = {manager.name for manager, _ in loss.lost}
 
@@ -151,7 +151,7 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
     for copy in loss.dropped:
         leave(work, copy.node, loss.kept.identity.swarm)
     if names := remove_members(work, node, is_discarded):
-        work.say(f"removed from the swarm: {', '.join(names)}")
+        work.progress(f"removed from the swarm: {', '.join(names)}")
     return file
 
 
@@ -174,7 +174,7 @@ def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
         )
     args = {"state": "absent", "force": True, "cluster_id": swarm, "timeout": 120}
     work.module(node, "docker_swarm", args)
-    work.say(f"{node.name}: left the swarm")
+    work.progress(f"{node.name}: left the swarm")
 
 
 def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
@@ -265,7 +265,7 @@ def force_new_cluster(work: SwarmOperation, node: Node) -> None:
     """
     body = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": node.address, "ForceNewCluster": True}
     try:
-        engine(work.view, node, "/swarm/init", "create a swarm", method="POST", body=body)
+        engine_request(work.view, node, "/swarm/init", "create a swarm", method="POST", body=body)
     except NoAnswer as error:
         if error.finding.reason != TIMED_OUT:
             raise MachineError(
@@ -311,7 +311,7 @@ def has_leader(work: SwarmOperation, node: Node) -> bool:
     """Return whether a node is a manager that is connected to a leader."""
     try:
         return is_manager(work, node) and bool(
-            engine(work.view, node, "/nodes", "list the swarm's nodes")
+            engine_request(work.view, node, "/nodes", "list the swarm's nodes")
         )
     except NoAnswer:
         return False

@@ -91,14 +91,16 @@ def out_of_service(
     if label:
         change(work, manager, entry, labels={label: "true"})
     if not _can_tasks_move(work, manager, entry):
-        work.say(f"{node.name}: its tasks stop during the restart, because no other node is active")
+        work.progress(
+            f"{node.name}: its tasks stop during the restart, because no other node is active"
+        )
     else:
         try:
             drain(work, node, manager, entry.id, wait)
         except MachineError as error:
             if not force:
                 raise
-            work.say(f"{node.name}: {error.message}; continuing anyway")
+            work.progress(f"{node.name}: {error.message}; continuing anyway")
     yield entry
     _wait_until_ready(work, node, entry)
     change(

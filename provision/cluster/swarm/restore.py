@@ -22,7 +22,7 @@ from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root, read_id
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 
@@ -78,7 +78,9 @@ def prepare(work: SwarmOperation, content: bytes, node: Node | None = None) -> R
         )
     is_copied = _is_copied(work, content, about, node)
     _refuse_members(work, about, node, is_copied=is_copied)
-    version = str(engine(work.view, node, "/info", "ask its Docker Engine")["ServerVersion"])
+    version = str(
+        engine_request(work.view, node, "/info", "ask its Docker Engine")["ServerVersion"]
+    )
     return Restoration(about, node, version, is_copied)
 
 
@@ -94,7 +96,7 @@ def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
     if not plan.is_copied:
         work.cluster.store.write_file(_marker(work), _digest(content))
         copy_to(work, node, content)
-        work.say(f"{node.name}: copied the swarm's state")
+        work.progress(f"{node.name}: copied the swarm's state")
     if not has_leader(work, node):
         force_new_cluster(work, node)
     swarm = swarm_of(work.view, node)
@@ -104,14 +106,14 @@ def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
             f"the node is {ids[1]} of swarm {ids[0]} instead of {about.node} of {about.swarm}",
             host=node.name,
         )
-    work.say(f"{node.name}: leads swarm {about.swarm}")
+    work.progress(f"{node.name}: leads swarm {about.swarm}")
     present = {about.node, *_present_nodes(work, about.swarm)}
     if names := remove_members(work, node, lambda member: member.id not in present):
-        work.say(f"removed from the swarm: {', '.join(names)}")
+        work.progress(f"removed from the swarm: {', '.join(names)}")
     change_address(work, node)
     work.play("swarm")
     work.settle()
-    work.say(f"all {len(work.view.nodes)} nodes are in swarm {about.swarm}")
+    work.progress(f"all {len(work.view.nodes)} nodes are in swarm {about.swarm}")
     _marker(work).unlink(missing_ok=True)
 
 
@@ -202,7 +204,7 @@ grep -i '^grpc-' $d/headers
 def saved_address(work: SwarmOperation, node: Node) -> str:
     """Return the ``host:port`` that the swarm has saved for a manager. Raises NoAnswer."""
     own_id = swarm_of(work.view, node).get("NodeID")
-    row = engine(work.view, node, f"/nodes/{own_id}", "read its entry in the swarm")
+    row = engine_request(work.view, node, f"/nodes/{own_id}", "read its entry in the swarm")
     return str((row.get("ManagerStatus") or {}).get("Addr") or "")
 
 
@@ -231,7 +233,9 @@ def change_address(work: SwarmOperation, node: Node) -> None:
             hint=f"restore to a node with the address {old_host}",
         )
     _write_snapshot(work, node)
-    work.say(f"{node.name}: changed its address in the swarm from {old_host} to {node.address}")
+    work.progress(
+        f"{node.name}: changed its address in the swarm from {old_host} to {node.address}"
+    )
 
 
 def join_request(address: str) -> bytes:
@@ -264,7 +268,10 @@ def _write_snapshot(work: SwarmOperation, node: Node) -> None:
 
 
 def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
-    raft = engine(work.view, node, "/swarm", "read the swarm's settings")["Spec"].get("Raft") or {}
+    raft = (
+        engine_request(work.view, node, "/swarm", "read the swarm's settings")["Spec"].get("Raft")
+        or {}
+    )
     return {
         "snapshot_interval": int(raft.get("SnapshotInterval") or _SNAPSHOTS),
         "log_entries_for_slow_followers": int(

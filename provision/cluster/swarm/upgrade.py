@@ -96,7 +96,7 @@ def upgrade(
     """
     steps = [step for step in steps if step.is_needed]
     if not steps:
-        work.say("all nodes have the latest version of their Docker packages")
+        work.progress("all nodes have the latest version of their Docker packages")
     elif not steps[0].is_started:
         work.require(work.checks())
     for number, step in enumerate(steps, 1):
@@ -111,14 +111,14 @@ def upgrade(
 def _upgrade_node(work: SwarmOperation, step: Step, *, keep_backup: bool, force: bool) -> None:
     node = step.node
     _require_quorum_without(work, node)
-    work.say(f"{node.name}: {format_changes(step.changes)}")
+    work.progress(f"{node.name}: {format_changes(step.changes)}")
     with out_of_service(work, node, label=UPGRADE_LABEL, force=force) as previous:
         if keep_backup:
             _save_backup(work, node)
         work.play("docker_upgrade", limit=[node.name])
     work.settle()
     version = member_of_node(work, node).engine
-    work.say(f"{node.name}: {previous.engine} -> {version}, {node.availability}")
+    work.progress(f"{node.name}: {previous.engine} -> {version}, {node.availability}")
 
 
 def _require_quorum_without(work: SwarmOperation, node: Node) -> None:
@@ -139,7 +139,7 @@ def _require_quorum_without(work: SwarmOperation, node: Node) -> None:
 def _save_backup(work: SwarmOperation, node: Node) -> None:
     file = backup.new_file(work.cluster)
     backup.save(work, file, node=node)
-    work.say(f"{node.name}: saved the swarm's state in {file}")
+    work.progress(f"{node.name}: saved the swarm's state in {file}")
     for check in (swarm.identity, swarm.write):
         if findings := check.settle(work.view, SETTLE_TIMEOUT):
             raise MachineError("; ".join(map(str, findings)), host=node.name)

@@ -97,7 +97,7 @@ def require(cluster: Cluster, example: Example) -> None:
             )
 
 
-def load_image(cluster: Cluster, example: Example, say: Say) -> None:
+def load_image(cluster: Cluster, example: Example, progress: Say) -> None:
     """Build an example's image and load it on the nodes, unless all of them have it.
 
     Raises:
@@ -106,13 +106,13 @@ def load_image(cluster: Cluster, example: Example, say: Say) -> None:
     if not nodes_without(cluster, example.image):
         return
     with tempfile.TemporaryDirectory(prefix="provision-example-") as scratch:
-        say("", f"building {example.image}")
+        progress("", f"building {example.image}")
         folder, archive = Path(scratch, "download"), Path(scratch, "image.tar")
         folder.mkdir()
         tree = Tree()
         example.add_files(tree, folder)
         pack(example.image, tree, example.settings, archive)
-        for result in push(cluster, archive_source(archive), list(cluster.endpoints), say):
+        for result in push(cluster, archive_source(archive), list(cluster.endpoints), progress):
             if result.error is not None:
                 raise result.error
 

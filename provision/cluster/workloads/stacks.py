@@ -67,12 +67,12 @@ def read_stack(name: str, files: Sequence[str], variables: Mapping[str, str]) ->
 
 
 def deploy(
-    cluster: Cluster, stack: Stack, options: DeployOptions, say: Callable[[str], None]
+    cluster: Cluster, stack: Stack, options: DeployOptions, progress: Callable[[str], None]
 ) -> dict[str, Any]:
     """Deploy a stack, and return the result of the module docker_stack, including a diff.
 
     Parameters:
-        say: called with a line for each change and for the progress of the tasks.
+        progress: called with a line for each change and for the progress of the tasks.
 
     Raises:
         TaskFailed: Docker refused a change, the tasks do not run, or a published port does not
@@ -90,7 +90,7 @@ def deploy(
             "with_registry_auth": options.with_registry_auth,
         }
     )
-    task = ModuleTask(args, options.check, diff=True, emit=lambda text: say(text.rstrip()))
+    task = ModuleTask(args, options.check, diff=True, emit=lambda text: progress(text.rstrip()))
     try:
         result = StackChange(task, engine).present()
     except ModuleFailed as failure:

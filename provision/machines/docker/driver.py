@@ -97,7 +97,9 @@ class DockerDriver:
         problem = self._engine.problem()
         return [] if problem is None else [problem]
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         if problems := self.check():
             raise unusable_engine_error(problems[0])
         check_shape(self._engine.info, specs)
@@ -107,23 +109,23 @@ class DockerDriver:
             self._find(cluster, spec.name)
             volumes.check(self._engine, cluster, spec.name)
         if note := disk_note(self._engine.info, specs):
-            say("", f"note: {note}")
+            progress("", f"note: {note}")
         for image in sorted({spec.image or "" for spec in specs}):
-            self._images.ensure(image or None, say)
-        network = docker_network.ensure(self._engine, cluster, say)
+            self._images.ensure(image or None, progress)
+        network = docker_network.ensure(self._engine, cluster, progress)
         if is_routable(network):
             if note := host_limits.raise_inotify():
-                say("", note)
+                progress("", note)
         elif any(spec.name not in existing for spec in specs):
-            say("", f"note: {publishing_note(self._engine.host)}")
+            progress("", f"note: {publishing_note(self._engine.host)}")
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
-        network = docker_network.ensure(self._engine, cluster, say)
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
+        network = docker_network.ensure(self._engine, cluster, progress)
         address = subnets.address(docker_network.subnet_of(network), spec.index)
-        container = self._usable_container(cluster, spec.name, say)
+        container = self._usable_container(cluster, spec.name, progress)
         if container is None:
-            say(spec.name, "creating")
-            image = self._images.ensure(spec.image, say)
+            progress(spec.name, "creating")
+            image = self._images.ensure(spec.image, progress)
             routable = is_routable(network)
             plan = NodePlan(
                 cluster=cluster,
@@ -137,11 +139,14 @@ class DockerDriver:
                 disk_limit=spec.disk is not None and disk_note(self._engine.info, [spec]) is None,
             )
             container = new_container(
-                self._engine, plan, say, lambda: self._usable_container(cluster, spec.name, say)
+                self._engine,
+                plan,
+                progress,
+                lambda: self._usable_container(cluster, spec.name, progress),
             )
         else:
             self._resume(container, network, address)
-        return self._wait_until_booted(cluster, network, container, say)
+        return self._wait_until_booted(cluster, network, container, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
         with docker_errors(f"list the machines of {cluster.name}"):
@@ -217,12 +222,14 @@ class DockerDriver:
         require_owner("container", name, container.labels, cluster)
         return container
 
-    def _usable_container(self, cluster: ClusterSpec, name: str, say: Progress) -> Container | None:
+    def _usable_container(
+        self, cluster: ClusterSpec, name: str, progress: Progress
+    ) -> Container | None:
         """Return the machine's container or None. Delete a never-started or half-removed one."""
         container = self._find(cluster, name)
         if container is None or container.status not in ("created", "removing", "dead"):
             return container
-        say(name, f"an earlier run left it {container.status}; creating it again")
+        progress(name, f"an earlier run left it {container.status}; creating it again")
         self._remove(container)
         return None
 
@@ -266,15 +273,15 @@ class DockerDriver:
                 container.start()
 
     def _wait_until_booted(
-        self, cluster: ClusterSpec, network: Network, container: Container, say: Progress
+        self, cluster: ClusterSpec, network: Network, container: Container, progress: Progress
     ) -> Endpoint:
         endpoint = self._endpoint(cluster, network, container)
         boot = docker_boot.wait(self._engine, container, endpoint, cluster.public_key)
         name = str(container.name)
         if boot.failed:
-            say(name, f"warning: failed units: {', '.join(boot.failed)}")
+            progress(name, f"warning: failed units: {', '.join(boot.failed)}")
         port = "" if endpoint.port == 22 else f":{endpoint.port}"
-        say(name, f"answers SSH at {endpoint.address}{port}")
+        progress(name, f"answers SSH at {endpoint.address}{port}")
         return dataclasses.replace(endpoint, host_keys=boot.host_keys)
 
     def _endpoint(self, cluster: ClusterSpec, network: Network, container: Container) -> Endpoint:
@@ -308,7 +315,7 @@ class DockerDriver:
 
 
 def new_container(
-    engine: Engine, plan: NodePlan, say: Progress, clear: Callable[[], object]
+    engine: Engine, plan: NodePlan, progress: Progress, clear: Callable[[], object]
 ) -> Container:
     """Create and start a node's container, with empty volumes.
 
@@ -329,7 +336,7 @@ def new_container(
             clear()
         is_retry = True
         volumes.renew(engine, plan.cluster, plan.spec)
-        return _start_container(engine, plan, say)
+        return _start_container(engine, plan, progress)
 
     return _after_earlier_requests(create)
 
@@ -346,15 +353,15 @@ def _after_earlier_requests(request: Callable[[], T]) -> T:
         time.sleep(0.2)
 
 
-def _start_container(engine: Engine, plan: NodePlan, say: Progress) -> Container:
+def _start_container(engine: Engine, plan: NodePlan, progress: Progress) -> Container:
     """Start a new container, without a disk limit if the Engine refuses it."""
     try:
-        return start_new(engine, plan, say)
+        return start_new(engine, plan, progress)
     except MachineError as error:
         if not plan.disk_limit or "storage-opt" not in error.message:
             raise
-        say(plan.spec.name, f"note: the disk size is not enforced: {error}")
-        return start_new(engine, dataclasses.replace(plan, disk_limit=False), say)
+        progress(plan.spec.name, f"note: the disk size is not enforced: {error}")
+        return start_new(engine, dataclasses.replace(plan, disk_limit=False), progress)
 
 
 def _address(network: Network, container: Container) -> str:

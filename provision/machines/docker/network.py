@@ -74,7 +74,7 @@ def check(engine: Engine, cluster: ClusterSpec, highest_index: int) -> None:
         )
 
 
-def ensure(engine: Engine, cluster: ClusterSpec, say: Progress) -> Network:
+def ensure(engine: Engine, cluster: ClusterSpec, progress: Progress) -> Network:
     """Return the cluster's network, and create it if necessary.
 
     Raises:
@@ -84,12 +84,12 @@ def ensure(engine: Engine, cluster: ClusterSpec, say: Progress) -> Network:
     if existing is not None:
         return existing
     if cluster.subnet:
-        return _create(engine, cluster, subnets.parse(cluster.subnet), say)
+        return _create(engine, cluster, subnets.parse(cluster.subnet), progress)
     used = _used_networks(engine)
     for subnet in subnets.candidates(cluster.name):
         if subnets.collision(subnet, used) is None:
             try:
-                return _create(engine, cluster, subnet, say)
+                return _create(engine, cluster, subnet, progress)
             except MachineError as error:
                 # Another process has used it in the meantime. Try the next one.
                 if "overlap" not in error.message.lower():
@@ -109,7 +109,7 @@ def remove(engine: Engine, cluster: ClusterSpec) -> None:
 
 
 def _create(
-    engine: Engine, cluster: ClusterSpec, subnet: ipaddress.IPv4Network, say: Progress
+    engine: Engine, cluster: ClusterSpec, subnet: ipaddress.IPv4Network, progress: Progress
 ) -> Network:
     from docker.types import IPAMConfig, IPAMPool
 
@@ -123,7 +123,7 @@ def _create(
             check_duplicate=True,
         )
         network.reload()
-    say("", f"network {name}: {subnet}")
+    progress("", f"network {name}: {subnet}")
     return network
 
 

@@ -69,7 +69,7 @@ def is_in_progress(error: MachineError) -> bool:
     return any(word in error.message for word in _IN_PROGRESS)
 
 
-def start_new(engine: Engine, plan: NodePlan, say: Progress) -> Container:
+def start_new(engine: Engine, plan: NodePlan, progress: Progress) -> Container:
     """Create and start a node's container, privileged if possible.
 
     Raises:
@@ -90,7 +90,7 @@ def start_new(engine: Engine, plan: NodePlan, say: Progress) -> Container:
                 except MachineError as error:
                     if is_in_progress(error):
                         raise
-                    say(
+                    progress(
                         plan.spec.name,
                         f"cannot be privileged ({error}); using capabilities instead",
                     )

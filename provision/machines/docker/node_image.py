@@ -78,7 +78,7 @@ class NodeImages:
         self._source = source
         self._recipe = resource("images", "node")
 
-    def ensure(self, requested: str | None, say: Progress) -> str:
+    def ensure(self, requested: str | None, progress: Progress) -> str:
         """Return the name of a machine's image, and build the image if necessary.
 
         Parameters:
@@ -97,10 +97,10 @@ class NodeImages:
             return name
         with file_lock(
             cache_directory() / "node-image.lock",
-            lambda pid: say("", f"node image: waiting for process {pid}, which builds it"),
+            lambda pid: progress("", f"node image: waiting for process {pid}, which builds it"),
         ):
             if not self._exists(name):
-                self._create(name, release, mirror, say)
+                self._create(name, release, mirror, progress)
         return name
 
     def name(self, requested: str | None) -> str:
@@ -134,16 +134,16 @@ class NodeImages:
         with docker_errors(f"look for image {name}"):
             return bool(self._engine.client.api.images(name=name))
 
-    def _create(self, name: str, release: str, mirror: Mirror | None, say: Progress) -> None:
+    def _create(self, name: str, release: str, mirror: Mirror | None, progress: Progress) -> None:
         failed: MachineError | None = None
-        if self._source != "mmdebstrap" and self._has_base(release, say):
+        if self._source != "mmdebstrap" and self._has_base(release, progress):
             try:
-                self._build(name, release, mirror, say)
+                self._build(name, release, mirror, progress)
             except MachineError as error:
                 if self._source == "registry":
                     raise
                 failed = error
-                say("", f"node image: {error}; building it with mmdebstrap instead")
+                progress("", f"node image: {error}; building it with mmdebstrap instead")
             else:
                 return
         if self._source == "registry":
@@ -157,7 +157,7 @@ class NodeImages:
                 "and apt on this machine has no Debian mirror",
                 hint="run `docker pull` to get a node image, and select it with --image",
             ) from failed
-        self._build_from_packages(name, release, mirror, say)
+        self._build_from_packages(name, release, mirror, progress)
 
     def base_answers(self, release: str) -> bool:
         """Return whether the Engine has the base image or can get it from a registry."""
@@ -173,15 +173,15 @@ class NodeImages:
             return False
         return True
 
-    def _has_base(self, release: str, say: Progress) -> bool:
+    def _has_base(self, release: str, progress: Progress) -> bool:
         if self.base_answers(release):
             return True
-        say("", f"node image: no registry provides {base_image(release)}")
+        progress("", f"node image: no registry provides {base_image(release)}")
         return False
 
-    def _build(self, name: str, release: str, mirror: Mirror | None, say: Progress) -> None:
+    def _build(self, name: str, release: str, mirror: Mirror | None, progress: Progress) -> None:
         base = base_image(release)
-        say("", f"node image: building {name} from {base}")
+        progress("", f"node image: building {name} from {base}")
         with docker_errors(f"build {name}"):
             stream = self._engine.client.api.build(
                 path=str(self._recipe),
@@ -201,9 +201,11 @@ class NodeImages:
                     raise MachineError(f"cannot build {name}: {message['error'].strip()}")
                 line = str(message.get("stream", "")).strip()
                 if line.startswith("Step "):
-                    say("", f"node image: {line.splitlines()[0]}")
+                    progress("", f"node image: {line.splitlines()[0]}")
 
-    def _build_from_packages(self, name: str, release: str, mirror: Mirror, say: Progress) -> None:
+    def _build_from_packages(
+        self, name: str, release: str, mirror: Mirror, progress: Progress
+    ) -> None:
         if shutil.which("mmdebstrap") is None:
             raise MachineError(
                 f"cannot build the node image: no registry provides {base_image(release)}, "
@@ -220,15 +222,15 @@ class NodeImages:
                 f"and no registry provides debian:{release}",
                 hint=f"run `docker pull debian:{release}` where the Engine can reach a registry",
             )
-        say("", f"node image: building {name} with mmdebstrap, about half a minute")
+        progress("", f"node image: building {name} with mmdebstrap, about half a minute")
         image = build_root(
-            release, self._recipe, mirror, say, take=self._import, discard=self._remove
+            release, self._recipe, mirror, progress, take=self._import, discard=self._remove
         )
         # Tag the image last, so that an incomplete one is never used.
         with docker_errors(f"tag {name}"):
             repository, _, tag = name.partition(":")
             self._engine.client.api.tag(image, repository, tag)
-        say("", f"node image: {name} is ready")
+        progress("", f"node image: {name} is ready")
 
     def _remove(self, image: str) -> None:
         self._engine.client.images.remove(image, force=True)

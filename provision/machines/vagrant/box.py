@@ -62,7 +62,7 @@ class Box:
     include: tuple[str, ...] = ()
 
 
-def build(box: Box, output: Path, say: Progress) -> str:
+def build(box: Box, output: Path, progress: Progress) -> str:
     """Build a box file.
 
     Parameters:
@@ -81,13 +81,13 @@ def build(box: Box, output: Path, say: Progress) -> str:
     # Next to the output file, because /tmp may be in memory and too small for a disk.
     with tempfile.TemporaryDirectory(dir=output.parent, prefix=".box-") as name:
         work = Path(name)
-        say("", f"box: installing Debian {box.release}, which takes a few minutes")
+        progress("", f"box: installing Debian {box.release}, which takes a few minutes")
         _run(mmdebstrap_command(box, resource("images", "box"), mirror, work / "root.tar"))
         root_hash = _sha256(work / "root.tar")
-        say("", "box: creating the disk")
+        progress("", "box: creating the disk")
         disk = work / "disk.raw"
         versions = _make_disk(work, disk, box.disk)
-        say("", f"box: packing it for {box.provider}")
+        progress("", f"box: packing it for {box.provider}")
         content = work / "content"
         content.mkdir()
         if box.provider == "libvirt":

@@ -73,7 +73,9 @@ class VagrantDriver:
         problems = dict.fromkeys([*virtualbox, *libvirt])  # without duplicates
         return ["no Vagrant provider works on this machine: " + "; ".join(problems)]
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         if problems := self.check():
             raise MachineError(f"Vagrant cannot be used: {problems[0]}")
         check_shape(host_limits.size(), specs)
@@ -84,7 +86,7 @@ class VagrantDriver:
                 )
         folder = ShapeFolder(cluster)
         with self._shape_lock:
-            shape = folder.read() or first_shape(cluster, self._options, say)
+            shape = folder.read() or first_shape(cluster, self._options, progress)
             entries = {entry["name"]: entry for entry in shape["machines"]}
             for spec in specs:
                 if spec.name not in entries:
@@ -95,22 +97,22 @@ class VagrantDriver:
             shape["public_key"] = cluster.public_key
             shape["private_key"] = str(cluster.private_key.absolute())
             if shape["provider"] == "docker":
-                shape["docker"] = docker_part(specs, say)
+                shape["docker"] = docker_part(specs, progress)
             folder.write(shape)
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         folder = ShapeFolder(cluster)
         shape = self._require_shape(cluster, spec.name)
         if not folder.host_keys(spec.name):
             if self._exists(cluster, shape, spec.name):
                 # Vagrant configures the network and the host name only when it creates a machine.
-                say(spec.name, "an earlier run left it incomplete; creating it again")
-                with creation_lock(spec.name, say):  # Vagrant may also remove shared networks
-                    self._remove(cluster, shape, spec.name, say)
-            self._up(cluster, spec.name, say, new=True)
+                progress(spec.name, "an earlier run left it incomplete; creating it again")
+                with creation_lock(spec.name, progress):  # Vagrant may also remove shared networks
+                    self._remove(cluster, shape, spec.name, progress)
+            self._up(cluster, spec.name, progress, new=True)
         elif self._state(cluster, spec.name) is not MachineState.RUNNING:
-            self._up(cluster, spec.name, say)
-        return self._reachable_endpoint(cluster, shape, spec.name, say)
+            self._up(cluster, spec.name, progress)
+        return self._reachable_endpoint(cluster, shape, spec.name, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
         folder = ShapeFolder(cluster)
@@ -219,10 +221,10 @@ class VagrantDriver:
         )
 
     def _remove(
-        self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, say: Progress
+        self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, progress: Progress
     ) -> None:
         failure: MachineError | None = None
-        with machine_lock(ShapeFolder(cluster), name, say) as lock:
+        with machine_lock(ShapeFolder(cluster), name, progress) as lock:
             try:
                 self._vagrant(cluster, name, lock).destroy(vm_name=name)
             except MachineError as error:
@@ -235,12 +237,14 @@ class VagrantDriver:
                 hint=f"remove it with the tools of {shape['provider']}",
             )
 
-    def _up(self, cluster: ClusterSpec, name: str, say: Progress, *, new: bool = False) -> None:
+    def _up(
+        self, cluster: ClusterSpec, name: str, progress: Progress, *, new: bool = False
+    ) -> None:
         provider = self._require_shape(cluster, name)["provider"]
-        bring_up(cluster, name, provider, self._timeout, say, new=new)
+        bring_up(cluster, name, provider, self._timeout, progress, new=new)
 
     def _reachable_endpoint(
-        self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, say: Progress
+        self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, progress: Progress
     ) -> Endpoint:
         """Return an endpoint at the machine's fixed address, or else at Vagrant's.
 
@@ -262,7 +266,7 @@ class VagrantDriver:
                     hint=f"run `provision machine restart {name}`; last lines of its console:\n"
                     f"{self.logs(cluster, name)}",
                 )
-        say(name, f"answers SSH at {address}" + (f":{port}" if port != 22 else ""))
+        progress(name, f"answers SSH at {address}" + (f":{port}" if port != 22 else ""))
         is_emulated = shape.get("libvirt", {}).get("driver") == "qemu"
         return Endpoint(
             address=address,

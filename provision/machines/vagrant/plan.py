@@ -13,14 +13,14 @@ from provision.machines.vagrant.options import Options
 from provision.machines.vagrant.shape import mark, network_names, pick_subnets
 
 
-def first_shape(cluster: ClusterSpec, options: Options, say: Progress) -> dict[str, Any]:
+def first_shape(cluster: ClusterSpec, options: Options, progress: Progress) -> dict[str, Any]:
     """Return the Vagrantfile's settings for a new cluster that has no machines yet.
 
     Raises:
         UsageError: the requested subnet cannot be used.
     """
     provider, reason = _provider(options)
-    say("", f"vagrant provider {provider}: {reason}")
+    progress("", f"vagrant provider {provider}: {reason}")
     subnet, outer_subnet = pick_subnets(cluster, provider)
     network, nat = network_names(cluster)
     shape: dict[str, Any] = {
@@ -42,9 +42,9 @@ def first_shape(cluster: ClusterSpec, options: Options, say: Progress) -> dict[s
         if virtualization == "qemu":
             chosen = options.virtualization == "qemu"
             cause = "virtualization=qemu is set" if chosen else "VT-x and AMD-V are not available"
-            say("", f"warning: machines are emulated and slow, because {cause}")
+            progress("", f"warning: machines are emulated and slow, because {cause}")
         elif not works:
-            say("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
+            progress("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
         shape["libvirt"] = {
             "driver": virtualization,
             "mark": mark(cluster),
@@ -64,7 +64,7 @@ def _provider(options: Options) -> tuple[str, str]:
     return "libvirt", f"libvirt works; {problems[0].partition(';')[0]}"
 
 
-def docker_part(specs: Sequence[MachineSpec], say: Progress) -> dict[str, Any]:
+def docker_part(specs: Sequence[MachineSpec], progress: Progress) -> dict[str, Any]:
     """Return the settings with which Vagrant's docker provider runs the node image."""
     from provision.machines import capabilities
     from provision.machines.docker.engine import Engine
@@ -86,7 +86,7 @@ def docker_part(specs: Sequence[MachineSpec], say: Progress) -> dict[str, Any]:
         arguments.append("--volume=/lib/modules:/lib/modules:ro")
     image = specs[0].image if specs else None
     return {
-        "image": NodeImages(engine).ensure(image, say),
+        "image": NodeImages(engine).ensure(image, progress),
         "nameservers": " ".join(host_limits.nameservers()),
         "create_args": arguments,
     }

@@ -59,7 +59,7 @@ def vagrant(
 
 
 @contextlib.contextmanager
-def machine_lock(folder: ShapeFolder, name: str, say: Progress) -> Iterator[int]:
+def machine_lock(folder: ShapeFolder, name: str, progress: Progress) -> Iterator[int]:
     """Lock a machine, and wait for a Vagrant process that an earlier run left behind.
 
     If provision is killed, Vagrant continues and keeps this lock, which it has inherited.
@@ -68,24 +68,24 @@ def machine_lock(folder: ShapeFolder, name: str, say: Progress) -> Iterator[int]
         The lock's file descriptor, which Vagrant has to inherit.
     """
     message = "waiting for the Vagrant process of an earlier run"
-    with file_lock(folder.lock(name), lambda _pid: say(name, message)) as lock:
+    with file_lock(folder.lock(name), lambda _pid: progress(name, message)) as lock:
         yield lock
 
 
 @contextlib.contextmanager
-def creation_lock(name: str, say: Progress) -> Iterator[int]:
+def creation_lock(name: str, progress: Progress) -> Iterator[int]:
     """Wait until no other Vagrant on this host creates or removes a machine.
 
     Yields:
         The lock's file descriptor, which Vagrant has to inherit.
     """
     path = cache_directory() / "vagrant-up.lock"
-    with file_lock(path, lambda _pid: say(name, "waiting for another machine")) as lock:
+    with file_lock(path, lambda _pid: progress(name, "waiting for another machine")) as lock:
         yield lock
 
 
 def bring_up(
-    cluster: ClusterSpec, name: str, provider: str, timeout: float, say: Progress, *, new: bool
+    cluster: ClusterSpec, name: str, provider: str, timeout: float, progress: Progress, *, new: bool
 ) -> None:
     """Create or start a machine with Vagrant. Machines are created one by one and boot in parallel.
 
@@ -102,8 +102,8 @@ def bring_up(
     # Otherwise libvirt's log daemon creates the file, and the user cannot read it.
     folder.console(name).touch()
     keys: list[str] = []
-    with machine_lock(folder, name, say) as lock, contextlib.ExitStack() as creation:
-        locks = (lock, creation.enter_context(creation_lock(name, say)))
+    with machine_lock(folder, name, progress) as lock, contextlib.ExitStack() as creation:
+        locks = (lock, creation.enter_context(creation_lock(name, progress)))
         lines: Iterator[str] = vagrant(folder, timeout, name, locks).up(
             vm_name=name,
             provider=provider,
@@ -117,7 +117,7 @@ def bring_up(
                 if key := _HOST_KEY.search(line):
                     keys.append(key[1])
                 elif step := _STEP.match(line):
-                    say(name, step[1])
+                    progress(name, step[1])
         except MachineError as error:
             raise _with_console(folder, name, error) from error
     if new:

@@ -94,7 +94,7 @@ class Closure:
             for other in imported(source, parent):
                 self.add(other)
         except (SyntaxError, ValueError):
-            return  # Python on the node reports it
+            return  # Python on the node reports the invalid source
 
     def _add_file(self, name: str) -> None:
         path = name.replace(".", "/")

@@ -188,7 +188,7 @@ class Cursor:
 
     @property
     def is_lost(self) -> bool:
-        """Whether the host has failed for good, though forced handlers may still run."""
+        """Whether the host has failed permanently, though forced handlers may still run."""
         return self.failed or any(f.failing and f.block is None for f in self._stack)
 
     def is_rescuable(self) -> bool:

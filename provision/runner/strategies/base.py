@@ -42,7 +42,7 @@ class Strategy(ABC):
     def run_task(self, host: str, step: Step) -> Outcome:
         """Run a task on a host, register its result and publish it."""
         outcome = self.execute(host, step)
-        if self.run.cancelled.is_set():  # hosts look unreachable, as their sessions are closed
+        if self.run.canceled.is_set():  # hosts look unreachable, as their sessions are closed
             return outcome
         self._check_notifications(outcome)
         if outcome.notify and outcome.status is Status.CHANGED:

@@ -142,7 +142,7 @@ class TaskExecutor:
         pause = self.preparation.number("pause", task.loop.pause, 0.0, self.scope)
         registered: dict[str, Any] = {}
         for item, sent in items_with_calls(task, self.spec, items, self.scope, self._send_item):
-            if item_results and pause and self._run.cancelled.wait(pause):
+            if item_results and pause and self._run.canceled.wait(pause):
                 break
             if sent is not None:
                 scope = sent.scope

@@ -144,8 +144,8 @@ NO_SWARM_LEADER = Finding(
     CLUSTER,
     "has no swarm leader",
     "most of its managers have to run",
-    "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are lost "
-    "for good",
+    "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
+    "permanently lost",
 )
 
 _NO_LEADER = {
@@ -279,7 +279,7 @@ class ClusterView:
             ) from None
 
     def for_each(
-        self, nodes: Sequence[Node], ask: Callable[[Node], Iterable[Finding]]
+        self, nodes: Sequence[Node], check_node: Callable[[Node], Iterable[Finding]]
     ) -> list[Finding]:
         """Call ``ask`` for several nodes in parallel; return all findings in the nodes' order.
 
@@ -289,7 +289,7 @@ class ClusterView:
 
         def findings_of(node: Node) -> list[Finding]:
             try:
-                return list(ask(node))
+                return list(check_node(node))
             except NoAnswer as error:
                 return [error.finding]
 

@@ -33,14 +33,14 @@ def leader(view: ClusterView) -> Iterator[Finding]:
     """Compare ``/v1/status/leader``. The raft layer answers it, so it is empty without a quorum."""
     leader_by_node: dict[str, str] = {}
 
-    def ask(node: Node) -> Iterator[Finding]:
+    def check_node(node: Node) -> Iterator[Finding]:
         address = api.json(view, node, "/v1/status/leader", action="ask for the Consul leader")
         if not address:
             yield Finding(node.name, NO_CONSUL_LEADER.problem)
         else:
             leader_by_node[node.name] = str(address)
 
-    findings = view.for_each(view.nodes, ask)
+    findings = view.for_each(view.nodes, check_node)
     if not leader_by_node and any(f.problem == NO_CONSUL_LEADER.problem for f in findings):
         findings = [f for f in findings if f.problem != NO_CONSUL_LEADER.problem]
         yield NO_CONSUL_LEADER
@@ -152,7 +152,7 @@ def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
     if result != "true":
         raise NoAnswer.for_action(action, writer, result or "the answer is empty")
 
-    def ask(node: Node) -> Iterator[Finding]:
+    def check_node(node: Node) -> Iterator[Finding]:
         action = f"read a key that was written through {writer.name}"
         read = api.text(view, node, f"{key}?raw&consistent", action=action)
         if read != value:
@@ -160,7 +160,7 @@ def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
             yield Finding(node.name, problem, repr(read[:80]))
 
     try:
-        yield from view.for_each(view.nodes, ask)
+        yield from view.for_each(view.nodes, check_node)
     finally:
         api.request(view, writer, key, method="DELETE")
 
@@ -189,7 +189,7 @@ def _remove_leftovers(view: ClusterView, server: Node) -> None:
 def dns(view: ClusterView) -> Iterator[Finding]:
     name = "consul.service.consul"
 
-    def ask(node: Node) -> Iterator[Finding]:
+    def check_node(node: Node) -> Iterator[Finding]:
         addresses = view.probe(node, "consul_addresses", name, action=f"resolve {name}")
         for server in view.servers:
             if server.address not in addresses:
@@ -197,7 +197,7 @@ def dns(view: ClusterView) -> Iterator[Finding]:
         if unknown := sorted(set(addresses) - {server.address for server in view.servers}):
             yield Finding(node.name, f"resolves {name} to unknown servers", ", ".join(unknown))
 
-    yield from view.for_each(view.nodes, ask)
+    yield from view.for_each(view.nodes, check_node)
 
 
 @check("consul.encryption", "gossip is encrypted on every node, with one key")
@@ -228,12 +228,14 @@ def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
             )
 
 
-def _try_servers(view: ClusterView, ask: Callable[[Node], Iterator[Finding]]) -> Iterator[Finding]:
+def _try_servers(
+    view: ClusterView, check_node: Callable[[Node], Iterator[Finding]]
+) -> Iterator[Finding]:
     """Return the findings of the first server that answers, and one for each that did not."""
     failures: dict[Finding, None] = {}  # without a leader, all servers report the same finding
     for server in view.servers:
         try:
-            yield from list(ask(server))
+            yield from list(check_node(server))
             break
         except NoAnswer as error:
             failures[error.finding] = None

@@ -22,7 +22,7 @@ LEFTOVER_AGE = 300.0
 """Seconds after which such an object counts as a leftover of an interrupted check."""
 
 
-def engine(
+def engine_request(
     view: ClusterView,
     node: Node,
     path: str,
@@ -57,13 +57,13 @@ def remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
         kind: ``services`` or ``configs``.
     """
     try:
-        now = _seconds(engine(view, manager, "/info", "read Docker's clock")["SystemTime"])
-        listed = engine(
+        now = _seconds(engine_request(view, manager, "/info", "read Docker's clock")["SystemTime"])
+        listed = engine_request(
             view, manager, f"/{kind}{filters({'label': [LABEL]})}", f"list the checks' {kind}"
         )
         for row in listed:
             if now - _seconds(row["CreatedAt"]) > LEFTOVER_AGE:
-                engine(
+                engine_request(
                     view,
                     manager,
                     f"/{kind}/{row['ID']}",

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node, check
-from provision.verify.checks.engine_api import engine
+from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import answering_manager, ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, Workload
 
@@ -50,11 +50,11 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
 def without_image(view: ClusterView) -> list[Finding]:
     """Return the nodes on which the image of the test service is missing."""
 
-    def ask(node: Node) -> Iterator[Finding]:
-        engine(view, node, f"/images/{IMAGE}/json", "find the test service's image")
+    def check_node(node: Node) -> Iterator[Finding]:
+        engine_request(view, node, f"/images/{IMAGE}/json", "find the test service's image")
         return iter(())
 
-    return view.for_each(view.working, ask)
+    return view.for_each(view.working, check_node)
 
 
 def _wait_until_connected(

@@ -17,12 +17,12 @@ from provision.verify.checks.base import (
     Node,
     check,
 )
-from provision.verify.checks.engine_api import LABEL, engine, remove_leftovers
+from provision.verify.checks.engine_api import LABEL, engine_request, remove_leftovers
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
     """Return the ``Swarm`` part of a node's ``/info``. Raises NoAnswer."""
-    info = engine(view, node, "/info", "ask its Docker Engine")
+    info = engine_request(view, node, "/info", "ask its Docker Engine")
     return dict(info.get("Swarm") or {})
 
 
@@ -42,7 +42,7 @@ def answering_manager(view: ClusterView) -> Node:
 
 @check("swarm.active", "every node is active in the swarm, in the role the inventory gives it")
 def active(view: ClusterView) -> Iterator[Finding]:
-    def ask(node: Node) -> Iterator[Finding]:
+    def check_node(node: Node) -> Iterator[Finding]:
         swarm = swarm_of(view, node)
         state = swarm.get("LocalNodeState")
         if state != "active":
@@ -59,7 +59,7 @@ def active(view: ClusterView) -> Iterator[Finding]:
         elif swarm.get("Error"):
             raise NoAnswer.for_action("use the swarm", node, str(swarm["Error"]))
 
-    yield from view.for_each(view.nodes, ask)
+    yield from view.for_each(view.nodes, check_node)
 
 
 _BOOTSTRAP_HINT = "run `provision bootstrap swarm`"
@@ -78,8 +78,8 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     host_names: dict[str, str] = {}
     states: dict[str, str] = {}
 
-    def ask(node: Node) -> Iterator[Finding]:
-        info = engine(view, node, "/info", "ask its Docker Engine")
+    def check_node(node: Node) -> Iterator[Finding]:
+        info = engine_request(view, node, "/info", "ask its Docker Engine")
         host_names[node.name] = info["Name"]
         swarm = info.get("Swarm") or {}
         node_ids[node.name] = swarm.get("NodeID") or ""
@@ -88,7 +88,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             clusters[node.name] = (swarm.get("Cluster") or {}).get("ID") or ""
         return iter(())
 
-    yield from view.for_each(view.nodes, ask)
+    yield from view.for_each(view.nodes, check_node)
     if len(set(clusters.values())) > 1:
         shown = ", ".join(f"{name} is in {swarm}" for name, swarm in sorted(clusters.items()))
         yield Finding(CLUSTER, "consists of several swarms", shown)
@@ -119,7 +119,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
 def nodes(view: ClusterView) -> Iterator[Finding]:
     leader_by_manager: dict[str, str] = {}
 
-    def ask(manager: Node) -> Iterator[Finding]:
+    def check_node(manager: Node) -> Iterator[Finding]:
         rows = {row["Description"]["Hostname"]: row for row in _nodes(view, manager)}
         for node in view.nodes:
             if node.name in rows:
@@ -133,7 +133,7 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
         else:
             leader_by_manager[manager.name] = leaders[0]
 
-    yield from view.for_each(view.managers, ask)
+    yield from view.for_each(view.managers, check_node)
     if len(set(leader_by_manager.values())) > 1:
         shown = ", ".join(
             f"{name} says {leader}" for name, leader in sorted(leader_by_manager.items())
@@ -175,9 +175,9 @@ def write(view: ClusterView) -> Iterator[Finding]:
         "Labels": {LABEL: "1"},
     }
     action = "create a config in the swarm"
-    created = engine(view, manager, "/configs/create", action, method="POST", body=config)
+    created = engine_request(view, manager, "/configs/create", action, method="POST", body=config)
     action = "remove a config from the swarm"
-    engine(view, manager, f"/configs/{created['ID']}", action, method="DELETE")
+    engine_request(view, manager, f"/configs/{created['ID']}", action, method="DELETE")
     return iter(())
 
 
@@ -193,7 +193,7 @@ def network(view: ClusterView) -> Iterator[Finding]:
     """
     manager = answering_manager(view)
     _nodes(view, manager)  # without a leader, a manager lists no networks of the swarm
-    listed = engine(view, manager, "/networks", "list the swarm's networks")
+    listed = engine_request(view, manager, "/networks", "list the swarm's networks")
     overlays = {row["Name"]: row for row in listed if row["Driver"] == "overlay"}
     if not overlays.get(SERVICES, {}).get("Attachable"):
         reason = "it is not attachable" if SERVICES in overlays else "it does not exist"
@@ -232,7 +232,7 @@ def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
 
 
 def _nodes(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
-    return list(engine(view, manager, "/nodes", "list the swarm's nodes"))
+    return list(engine_request(view, manager, "/nodes", "list the swarm's nodes"))
 
 
 def _manager_status(row: dict[str, Any]) -> dict[str, Any]:

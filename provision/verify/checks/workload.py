@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.verify.checks.base import ClusterView, Finding, HttpRequest, NoAnswer, Node
-from provision.verify.checks.engine_api import LABEL, SOCKET, engine, filters
+from provision.verify.checks.engine_api import LABEL, SOCKET, engine_request, filters
 from provision.verify.checks.swarm import SERVICES
 
 IMAGE = "provision/probe:1"
@@ -65,7 +65,7 @@ class Workload:
             "EndpointSpec": {"Mode": "dnsrr"},
         }
         action = "create a test service"
-        engine(view, manager, "/services/create", action, method="POST", body=service)
+        engine_request(view, manager, "/services/create", action, method="POST", body=service)
 
     def remove(self, view: ClusterView, manager: Node) -> None:
         """Remove the service. Failures are ignored."""
@@ -74,15 +74,15 @@ class Workload:
     def running(self, view: ClusterView, manager: Node) -> Counter[str]:
         """Return how many tasks run according to the managers, by node ID. Raises NoAnswer."""
         query = filters({"service": [self.name], "desired-state": ["running"]})
-        tasks = engine(view, manager, f"/tasks{query}", "list the service's tasks")
+        tasks = engine_request(view, manager, f"/tasks{query}", "list the service's tasks")
         return Counter(task["NodeID"] for task in tasks if task["Status"]["State"] == "running")
 
     def errors(self, view: ClusterView, manager: Node) -> dict[str, str]:
         """Return the latest task error by node name. Unassigned tasks use the key ""."""
         try:
-            nodes = engine(view, manager, "/nodes", "list the swarm's nodes")
+            nodes = engine_request(view, manager, "/nodes", "list the swarm's nodes")
             query = filters({"service": [self.name]})
-            tasks = engine(view, manager, f"/tasks{query}", "list the service's tasks")
+            tasks = engine_request(view, manager, f"/tasks{query}", "list the service's tasks")
         except NoAnswer:
             return {}
         names = {node["ID"]: node["Description"]["Hostname"] for node in nodes}
@@ -97,7 +97,7 @@ class Workload:
     def containers(self, view: ClusterView, node: Node) -> list[str]:
         """Return the IDs of the service's containers that run on a node. Raises NoAnswer."""
         query = filters({"label": [f"com.docker.swarm.service.name={self.name}"]})
-        listed = engine(view, node, f"/containers/json{query}", "list its containers")
+        listed = engine_request(view, node, f"/containers/json{query}", "list its containers")
         return [container["Id"] for container in listed]
 
     def unreached(self, view: ClusterView, node: Node) -> list[Finding]:
@@ -116,7 +116,7 @@ class Workload:
     def unanswered(self, view: ClusterView) -> list[Finding]:
         """Return the nodes whose task does not reach exactly the declared number of replicas."""
 
-        def ask(node: Node) -> Iterator[Finding]:
+        def check_node(node: Node) -> Iterator[Finding]:
             for container in self.containers(view, node)[:1]:
                 names, error = self._reached_from(view, node, container, self.replicas or 0)
                 if len(names) != self.replicas:
@@ -124,7 +124,7 @@ class Workload:
                     problem = f"reaches {len(names)} replicas{shown} instead of {self.replicas}"
                     yield Finding(node.name, problem, error)
 
-        return view.for_each(view.nodes, ask)
+        return view.for_each(view.nodes, check_node)
 
     def _reached_from(
         self, view: ClusterView, node: Node, container: str, expected: int
@@ -142,7 +142,7 @@ class Workload:
         }
         path = f"/containers/{container}/exec"
         try:
-            identity = engine(view, node, path, action, method="POST", body=command)["Id"]
+            identity = engine_request(view, node, path, action, method="POST", body=command)["Id"]
             start = HttpRequest(
                 f"http://localhost/exec/{identity}/start",
                 "POST",
@@ -163,13 +163,13 @@ class Workload:
 def remove_labelled(view: ClusterView, manager: Node, label: str) -> None:
     """Remove every service with a label. Raises NoAnswer if they cannot be listed."""
     query = filters({"label": [label]})
-    for service in engine(view, manager, f"/services{query}", "list the swarm's services"):
+    for service in engine_request(view, manager, f"/services{query}", "list the swarm's services"):
         _remove(view, manager, service["ID"])
 
 
 def _remove(view: ClusterView, manager: Node, service: str) -> None:
     try:
-        engine(view, manager, f"/services/{service}", "remove a service", method="DELETE")
+        engine_request(view, manager, f"/services/{service}", "remove a service", method="DELETE")
     except NoAnswer:
         return
 

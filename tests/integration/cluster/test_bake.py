@@ -118,7 +118,7 @@ def runs(
         image = _image(engine, runs[0])
     finally:
         for run in runs:
-            down(workspace, run.name, say=lambda machine, line: None)
+            down(workspace, run.name, progress=lambda machine, line: None)
     baked_image.remove(engine, [image])
 
 
@@ -219,7 +219,7 @@ def test_the_image_contains_no_identity_secret_or_log_of_a_node(engine: Engine, 
 
 
 def test_an_image_in_use_is_reused_and_cannot_be_removed(engine: Engine, image: str) -> None:
-    baked = bake("bookworm", VARIABLES, say=lambda machine, line: None)
+    baked = bake("bookworm", VARIABLES, progress=lambda machine, line: None)
     assert baked == Baked(image, is_new=False)
     with pytest.raises(UsageError, match="is used by machines"):
         baked_image.remove(engine, [image])
@@ -239,4 +239,4 @@ def test_a_failed_installation_reports_its_task_and_removes_its_node(
         containers = engine.client.containers.list(all=True, filters={"name": "test-bake-c"})
         assert containers == []
     finally:
-        down(tmp_path, run.name, say=lambda machine, line: None)
+        down(tmp_path, run.name, progress=lambda machine, line: None)

@@ -122,7 +122,7 @@ def test_a_short_soak_test_passes(cluster: CommandLine) -> None:
     operations = ["deploy", "scale", "drain", "activate", "kill consul", "kill dockerd"]
     soak_cluster = SoakCluster(cluster.folder, cluster.cluster, cluster.folder / "soak.log")
     sequence = plan(4, 5, start, operations)
-    result = soak(soak_cluster, ["up"], 4, start, sequence, say=print)
+    result = soak(soak_cluster, ["up"], 4, start, sequence, progress=print)
     assert result.passed
     assert result.acknowledged > 0
     assert len(result.steps) == 5

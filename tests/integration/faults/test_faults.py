@@ -28,7 +28,7 @@ BROKEN_UNTIL_REPAIRED = {
     "Consul stopped",
     "Consul's data lost on one node",
     "a manager's data damaged",
-    "a manager's join failed half way",
+    "a manager's join failed halfway",
 }
 """Faults that `provision status` has to report, because nothing else repairs them."""
 

@@ -331,11 +331,11 @@ from provision.machines.store import ClusterStore
 store = ClusterStore(Path(sys.argv[1]), sys.argv[2])
 cluster = ClusterSpec(store.name, store.directory, store.ensure_keypair(), store.private_key)
 spec = MachineSpec(store.name + "-1", 1, cpus=1, memory=512)
-say = lambda machine, line: print(line, flush=True)
+progress = lambda machine, line: print(line, flush=True)
 driver = DockerDriver()
-driver.prepare(cluster, [spec], say)
+driver.prepare(cluster, [spec], progress)
 print("prepared", flush=True)
-driver.create(cluster, spec, say)
+driver.create(cluster, spec, progress)
 """
 
 

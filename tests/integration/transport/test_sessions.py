@@ -155,15 +155,15 @@ def test_a_killed_agent_makes_its_host_unreachable(
 
 FAKE_AGENT = """#!/usr/bin/python3
 import json, struct, sys, time
-def say(message):
+def send(message):
     body = json.dumps(message).encode()
     sys.stdout.buffer.write(struct.pack("!II", len(body), 0) + body)
     sys.stdout.buffer.flush()
 print(%r + " have x", flush=True)
-say({"hello": {"user_id": "root"}})
+send({"hello": {"user_id": "root"}})
 request = sys.stdin.buffer.read(1)
 while True:
-    say(%s)
+    send(%s)
     time.sleep(0.1)
 """
 

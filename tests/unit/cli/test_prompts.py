@@ -67,12 +67,12 @@ def test_variables_of_a_play(tmp_path: Path) -> None:
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n"
         "  vars_prompt:\n"
-        "    - {name: colour, prompt: Which colour, private: false, default: red}\n"
+        "    - {name: color, prompt: Which color, private: false, default: red}\n"
         "    - {name: hidden, confirm: true}\n"
-        '  tasks: [{debug: {msg: "{{ colour }} {{ hidden | length }}"}}]\n'
+        '  tasks: [{debug: {msg: "{{ color }} {{ hidden | length }}"}}]\n'
     )
     code, output = at_a_terminal(tmp_path, answers=["", "word", "word"])
     assert code == 0, output
-    assert "Which colour [red]:" in output
+    assert "Which color [red]:" in output
     assert "confirm" in output
     assert "red 4" in output

@@ -49,7 +49,9 @@ class FailingDriver(StaticDriver):
         self.error = error
         self.cleanup_error = cleanup_error
 
-    def prepare(self, cluster: ClusterSpec, specs: Sequence[MachineSpec], say: Progress) -> None:
+    def prepare(
+        self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
+    ) -> None:
         raise self.error
 
     def cleanup(self, cluster: ClusterSpec) -> None:
@@ -119,7 +121,7 @@ class MachinesInStates(StaticDriver):
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
         return [Machine(name, 1, state, self.name) for name, state in self.states.items()]
 
-    def create(self, cluster: ClusterSpec, spec: MachineSpec, say: Progress) -> Endpoint:
+    def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         return Endpoint("192.0.2.1", "root")
 
 
@@ -153,13 +155,13 @@ def cluster_of(workspace: Path, size: int) -> Cluster:
 
 
 def run_operation(workspace: Path) -> None:
-    with Operation.open(workspace, "lab", say=print) as work:
+    with Operation.open(workspace, "lab", progress=print) as work:
         work.cluster.save()
 
 
 def remove_first_node(workspace: Path) -> None:
     machine = find(workspace, "lab", "1", only_cluster=True)
-    lifecycle.remove(machine, say=lambda machine, line: None)
+    lifecycle.remove(machine, progress=lambda machine, line: None)
 
 
 @pytest.mark.parametrize(

@@ -52,12 +52,12 @@ def test_a_rotation_of_the_ca_outlasts_an_election(monkeypatch: pytest.MonkeyPat
     node = {"Description": {"Hostname": "n1", "TLSInfo": issued}}
     responses = (NO_LEADER, response({"TLSInfo": issued}), response([node]))
     lines: list[str] = []
-    work: Any = SimpleNamespace(view=view(*responses), say=lines.append)
+    work: Any = SimpleNamespace(view=view(*responses), progress=lines.append)
     credentials._wait_for_certificates(work, NODE)
     assert lines == ["1 of 1 nodes have a certificate of the new CA"]
     monkeypatch.setattr(credentials, "ROTATION_TIMEOUT", 0.0)
     with pytest.raises(NoAnswer, match="has no swarm leader"):
-        work = SimpleNamespace(view=view(NO_LEADER), say=lines.append)
+        work = SimpleNamespace(view=view(NO_LEADER), progress=lines.append)
         credentials._wait_for_certificates(work, NODE)
 
 

@@ -28,7 +28,7 @@ class FakeImport:
     def fail(self, chunks: Iterator[bytes]) -> bytes:
         raise MachineError(f"no tar: {b''.join(chunks)!r}")
 
-    def say(self, machine: str, line: str) -> None:
+    def progress(self, machine: str, line: str) -> None:
         self.lines.append(line)
 
     def run(self, *, fail: bool = False) -> bytes:
@@ -36,7 +36,7 @@ class FakeImport:
             "bookworm",
             resource("images", "node"),
             MIRROR,
-            self.say,
+            self.progress,
             take=self.fail if fail else self.take,
             discard=self.discarded.append,
         )

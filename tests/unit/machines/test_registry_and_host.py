@@ -17,8 +17,7 @@ from provision.agent import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import host, registry
 from provision.machines.docker.engine import Engine, docker_errors, start_hint, unsupported_reason
-
-from .fake_vagrant import Fakes
+from tests.unit.machines.fake_vagrant import Fakes
 
 
 class FakeDriver:

@@ -95,7 +95,7 @@ def test_a_play_without_a_name_is_named_after_its_hosts(write: Write) -> None:
         ),
         ("- hosts: all\n  roles: web", "roles must be a list", ""),
         ("- hosts: all\n  vars_prompt: [{prompt: x}]", "missing 'name' key", ""),
-        ("- hosts: all\n  vars_prompt: [{name: x, colour: y}]", "'colour'", "supported"),
+        ("- hosts: all\n  vars_prompt: [{name: x, color: y}]", "'color'", "supported"),
         ("- hosts: all\n  gather_timeout: soon", "gather_timeout must be a number", ""),
         ("- hosts: all\n  hosts: b", "duplicate", "first given"),
         ("- hosts: all\n  vars: {a: '{{ x'}", "syntax error", "}}"),

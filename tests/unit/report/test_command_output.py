@@ -46,8 +46,8 @@ def play(subscriber: Subscriber, status: Status, *, title: str = "Install", **mo
 def test_a_phase_is_one_line_with_its_result() -> None:
     def act(output: CommandOutput) -> None:
         with output.phase("Machines") as phase:
-            phase.say("n1", "booting")
-            phase.say("n1", "warning: slow disk")
+            phase.progress("n1", "booting")
+            phase.progress("n1", "warning: slow disk")
             phase.result = "1 created"
 
     assert shown(act) == ["warning: n1: slow disk", " ✓ Machines           1 created"]
@@ -152,7 +152,7 @@ def test_a_terminal_shows_what_a_phase_waits_for() -> None:
     stream = Watched(terminal=True)
     output = command_output(stream)
     with output.phase("Machines") as phase:
-        phase.say("n1", "booting")
+        phase.progress("n1", "booting")
         assert waiting.wait(30)
         phase.result = "1 created"
     output.close()

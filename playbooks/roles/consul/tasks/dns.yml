@@ -113,7 +113,7 @@
   when: consul_resolved is changed
 
 # This comes last, so that name resolution keeps working while dnsmasq is set up.
-- name: Let the node ask dnsmasq
+- name: Use dnsmasq as the node's resolver
   ansible.builtin.copy:
     content: "{{ (['nameserver 127.0.0.1'] + consul_resolv_others) | join('\n') }}\n"
     dest: /etc/resolv.conf

@@ -49,17 +49,17 @@
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
-  register: consul_leader_answer
-  until: consul_leader_answer.json | default('') | length > 0
+  register: consul_leader_response
+  until: consul_leader_response.json | default('') | length > 0
   retries: "{{ (consul_wait | int if consul_is_server else 20) * 5 }}"
   delay: "{{ 0.2 }}"
-  failed_when: consul_is_server and consul_leader_answer.json | default('') | length == 0
+  failed_when: consul_is_server and consul_leader_response.json | default('') | length == 0
 
 # After a recovered quorum, servers can reject a client's old certificate for minutes (status 500).
-- name: Restart clients that no server answers
+- name: Restart clients that cannot reach a server
   ansible.builtin.systemd_service:
     name: consul
     state: restarted
   when:
     - not consul_is_server
-    - consul_leader_answer.status | default(-1) | int != 200
+    - consul_leader_response.status | default(-1) | int != 200

@@ -22,8 +22,8 @@
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
-  register: consul_leader_answer
-  until: consul_leader_answer.json | default('') | length > 0
+  register: consul_leader_response
+  until: consul_leader_response.json | default('') | length > 0
   retries: "{{ consul_wait | int }}"
   delay: 1
   when: not ansible_check_mode

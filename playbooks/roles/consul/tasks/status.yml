@@ -11,7 +11,7 @@
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
-  register: consul_leader_answer
+  register: consul_leader_response
   failed_when: false
   check_mode: false
 
@@ -21,8 +21,8 @@
     url: http://127.0.0.1:8500/v1/agent/members
     headers: {X-Consul-Token: "{{ consul_management_token if consul_secure | bool else '' }}"}
     timeout: 10
-  register: consul_members_answer
-  until: consul_members_answer.status | default(0) != 403
+  register: consul_members_response
+  until: consul_members_response.status | default(0) != 403
   retries: 20
   delay: 1
   failed_when: false
@@ -34,10 +34,10 @@
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/members
     timeout: 10
-  register: consul_public_answer
+  register: consul_public_response
   failed_when: false
   check_mode: false
-  when: consul_members_answer.status | default(0) == 403
+  when: consul_members_response.status | default(0) == 403
 
 - name: Save the node's status
   ansible.builtin.set_fact:
@@ -45,12 +45,12 @@
       host: "{{ inventory_hostname }}"
       address: "{{ consul_address }}"
       stage: "{{ consul_stage_line.stdout | default('') | regex_replace('[^0-9]', '') | default('0', true) | int }}"
-      leader: "{{ consul_leader_answer.json | default('') }}"
-      leads: "{{ consul_leader_answer.json | default('') == consul_address ~ ':8300' }}"
-      rejected: "{{ consul_members_answer.status | default(0) == 403 }}"
+      leader: "{{ consul_leader_response.json | default('') }}"
+      leads: "{{ consul_leader_response.json | default('') == consul_address ~ ':8300' }}"
+      rejected: "{{ consul_members_response.status | default(0) == 403 }}"
       datacenters: "{{ consul_members | map(attribute='Tags.dc') | unique | list }}"
       servers: >-
         {{ consul_members | selectattr('Status', 'equalto', 1) | selectattr('Tags.role', 'equalto', 'consul')
            | map(attribute='Name') | list }}
   vars:
-    consul_members: "{{ consul_members_answer.json | default(consul_public_answer.json | default([])) }}"
+    consul_members: "{{ consul_members_response.json | default(consul_public_response.json | default([])) }}"

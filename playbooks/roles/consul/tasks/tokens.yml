@@ -11,8 +11,8 @@
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
-  register: consul_leader_answer
-  until: consul_leader_answer.json | default('') | length > 0
+  register: consul_leader_response
+  until: consul_leader_response.json | default('') | length > 0
   retries: "{{ consul_wait | int * 5 }}"  # five attempts per second, for consul_wait seconds
   delay: "{{ 0.2 }}"  # a template, because ansible-lint takes only whole numbers
   run_once: true
@@ -120,8 +120,8 @@
     headers: {X-Consul-Token: "{{ consul_authority_token }}"}
     body_format: json
     body: {Token: "{{ consul_agent_token }}"}
-  register: consul_token_answer
-  until: consul_token_answer.status == 200
+  register: consul_token_response
+  until: consul_token_response.status == 200
   retries: "{{ consul_wait | int * 5 }}"
   delay: "{{ 0.2 }}"
   no_log: true

@@ -47,10 +47,10 @@ consul_highest_stage: "{{ consul_running | map(attribute='stage') | map('int') |
 
 # The leader, or the first server of the play if the nodes' status was not read.
 consul_leader_host: >-
-  {{ consul_statuses | selectattr('address', 'equalto', consul_leader_answer.json | regex_replace(':[0-9]+$', ''))
+  {{ consul_statuses | selectattr('address', 'equalto', consul_leader_response.json | regex_replace(':[0-9]+$', ''))
      | map(attribute='host') | first | default(inventory_hostname) }}
 
-consul_take_over: >-
+consul_takeover_hint: >-
   Nothing was changed. To move a node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
 
 # Tokens are derived from the seed: nothing has to be exchanged, and an interrupted run finds what it

@@ -1,7 +1,7 @@
 ---
 - name: Read the installed version of Docker
   ansible.builtin.command: dockerd --version
-  register: docker_found
+  register: docker_version_output
   changed_when: false
   failed_when: false
   check_mode: false
@@ -22,7 +22,7 @@
 
 - name: Check that this version of Docker supports a cluster store
   ansible.builtin.assert:
-    that: docker_found.rc != 0 or docker_installed_version is version('23', '<')
+    that: docker_version_output.rc != 0 or docker_installed_version is version('23', '<')
     fail_msg: >-
       docker_cluster_store needs Docker 20.10 or older, not {{ docker_installed_version }}. Nothing was changed.
       Remove it from the inventory, and use the overlay networks of a swarm.
@@ -30,7 +30,7 @@
 
 - name: Check that Docker can use Consul as its cluster store
   ansible.builtin.assert:
-    that: docker_found.rc != 0 or docker_cluster_store is not match('consul:') or docker_store_library.rc != 1
+    that: docker_version_output.rc != 0 or docker_cluster_store is not match('consul:') or docker_store_library.rc != 1
     fail_msg: >-
       docker_cluster_store cannot use Consul, because this Docker {{ docker_installed_version }} was built without
       support for it. Nothing was changed. Install Docker 20.10 from Debian 11 or from Docker's repository.
@@ -38,7 +38,7 @@
 
 - name: Check that the node is not in a swarm
   ansible.builtin.assert:
-    that: docker_found.rc != 0 or docker_store_swarm.stdout | default('') in ['inactive', '']
+    that: docker_version_output.rc != 0 or docker_store_swarm.stdout | default('') in ['inactive', '']
     fail_msg: >-
       docker_cluster_store excludes swarm mode, and {{ inventory_hostname }} is in a swarm. Nothing was changed.
       Run `docker swarm leave` on it first.

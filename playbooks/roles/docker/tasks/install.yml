@@ -60,7 +60,7 @@
     docker_pinned: '\1={{ "5:" if docker_chosen_source == "docker-ce" else "" }}{{ docker_version }}*'
   when:
     - docker_version | string | length > 0
-    - docker_found.rc != 0
+    - docker_version_output.rc != 0
 
 - name: Install the packages
   ansible.builtin.apt:

@@ -4,7 +4,7 @@
 
 - name: Read the installed version of Docker
   ansible.builtin.command: dockerd --version
-  register: docker_found
+  register: docker_version_output
   changed_when: false
   failed_when: false
   check_mode: false
@@ -45,7 +45,7 @@
 
 - name: Install Docker
   ansible.builtin.include_tasks: install.yml
-  when: docker_source != 'auto' or docker_found.rc != 0
+  when: docker_source != 'auto' or docker_version_output.rc != 0
 
 # If the kernel uses AppArmor, Docker cannot start containers without apparmor_parser, which its package only
 # recommends.
@@ -82,7 +82,7 @@
         name: docker
         state: started
         enabled: true
-      when: not ansible_check_mode or docker_found.rc == 0
+      when: not ansible_check_mode or docker_version_output.rc == 0
 
     # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
     # Check mode writes no files, so it uses the results of the tasks instead.
@@ -91,7 +91,7 @@
       register: docker_outdated
       changed_when: >-
         docker_outdated.stdout | default('') | length > 0
-        or (ansible_check_mode and docker_found.rc == 0
+        or (ansible_check_mode and docker_version_output.rc == 0
             and [docker_configured, docker_certificate | default({}), docker_environment_written,
                  docker_units_added, docker_units_removed] | select('changed') | length > 0)
       failed_when: false
@@ -106,7 +106,7 @@
         url: http://localhost/_ping
         unix_socket: /var/run/docker.sock
         use_proxy: false
-      register: docker_answer
-      until: docker_answer is not failed
+      register: docker_response
+      until: docker_response is not failed
       retries: 30
       delay: 1

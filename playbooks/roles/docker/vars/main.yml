@@ -3,8 +3,8 @@ docker_templates: "{{ role_path }}/../../../templates"
 
 # "Docker version 20.10.24+dfsg1, build 297e128" becomes "20.10.24". Without Docker, the version is "0".
 docker_installed_version: >-
-  {{ docker_found.stdout | regex_replace('^Docker version ([0-9.]+).*$', '\1')
-     if docker_found.stdout | default('') else '0' }}
+  {{ docker_version_output.stdout | regex_replace('^Docker version ([0-9.]+).*$', '\1')
+     if docker_version_output.stdout | default('') else '0' }}
 
 # Since Debian 13, the client has its own package. Debian unstable has no version number.
 docker_packages_of_source:

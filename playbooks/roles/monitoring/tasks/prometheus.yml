@@ -19,14 +19,14 @@
 
 - name: Check whether Prometheus is installed
   ansible.builtin.command: promtool --version
-  register: monitoring_found
+  register: monitoring_prometheus_version
   changed_when: false
   failed_when: false
   check_mode: false
 
 # In check mode Prometheus may not be installed yet, so there is nothing to compare.
 - name: Configure Prometheus
-  when: monitoring_found.rc == 0
+  when: monitoring_prometheus_version.rc == 0
   block:
     - name: Create the folder for alert rules
       ansible.builtin.file:

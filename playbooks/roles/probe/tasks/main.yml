@@ -2,10 +2,10 @@
 - name: Check whether the probe image exists
   community.docker.docker_image_info:
     name: "{{ probe_image }}"
-  register: probe_image_found
+  register: probe_image_info
 
 - name: Build the probe image
-  when: probe_image_found.images | length == 0
+  when: probe_image_info.images | length == 0
   block:
     - name: Check whether static busybox is installed
       # Only a static program runs in a root folder without libraries.

@@ -2,7 +2,7 @@
 - name: Read the swarm status of all nodes
   ansible.builtin.import_tasks: status.yml
 
-- name: Repair members that do not come back
+- name: Repair members that fail to rejoin
   ansible.builtin.include_tasks: repair.yml
   when:
     - swarm_live | length > 0

@@ -2,11 +2,11 @@
 # Without a leader, Docker takes 20 seconds for each answer, so retries alone do not limit the time.
 - name: Save the current time
   ansible.builtin.set_fact:
-    swarm_asked_at: "{{ now().timestamp() | int }}"
+    swarm_wait_started: "{{ now().timestamp() | int }}"
 
 - name: Read the node's swarm status
   block:
-    - name: Ask Docker for the swarm
+    - name: Read the swarm status from Docker
       community.docker.docker_host_info:
       register: swarm_host
       until: swarm_host is failed or swarm_settled
@@ -27,7 +27,7 @@
 
     # If a manager's data is damaged, Docker answers for some seconds after each start, until it hears from
     # the leader. In check mode Docker may not be installed or running yet.
-    - name: Ask Docker again
+    - name: Read the swarm status again
       community.docker.docker_host_info:
       register: swarm_host
       until: swarm_host is failed or swarm_settled

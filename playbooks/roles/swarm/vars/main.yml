@@ -2,13 +2,16 @@
 # What Docker reports about the swarm; empty if it does not answer.
 swarm_info: "{{ (swarm_host.host_info | default({})).Swarm | default({}) }}"
 
-# A restarted node is pending at first, and a restarted manager neither knows the leader nor takes part in
-# decisions. During an election, a manager's requests time out.
-swarm_settled: >-
-  {{ now().timestamp() | int > swarm_asked_at | int + swarm_wait | int
-     or (swarm_info.LocalNodeState != 'pending' and swarm_info.Error is not search('leader|deadline')
-         and (swarm_info.ControlAvailable or swarm_info.LocalNodeState != 'active'
-              or swarm_info.NodeID not in swarm_info.RemoteManagers | map(attribute='NodeID'))) }}
+# The status of a node is temporary while it starts and while the managers elect a leader.
+swarm_settled: "{{ swarm_wait_is_over or not (swarm_node_is_starting or swarm_is_electing or swarm_manager_is_starting) }}"
+swarm_wait_is_over: "{{ now().timestamp() | int > swarm_wait_started | int + swarm_wait | int }}"
+swarm_node_is_starting: "{{ swarm_info.LocalNodeState == 'pending' }}"
+swarm_is_electing: "{{ swarm_info.Error is search('leader|deadline') }}"
+
+# A restarted manager is listed as a manager before it takes part in decisions.
+swarm_manager_is_starting: >-
+  {{ swarm_info.LocalNodeState == 'active' and not swarm_info.ControlAvailable
+     and swarm_info.NodeID in swarm_info.RemoteManagers | map(attribute='NodeID') }}
 
 # The status of every reachable node, see tasks/status.yml; managers first, in the play's order.
 swarm_statuses: "{{ ansible_play_hosts | map('extract', hostvars, 'swarm_status') | list }}"

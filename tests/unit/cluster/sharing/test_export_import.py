@@ -87,7 +87,7 @@ def test_down_keeps_the_machines_of_an_imported_cluster(cluster: Cluster, tmp_pa
     workspace = tmp_path / "there"
     store = import_cluster(workspace, exported(cluster), PASSPHRASE).cluster.store
     lines: list[str] = []
-    assert down(workspace, "lab", say=lambda _, line: lines.append(line)) == []
+    assert down(workspace, "lab", progress=lambda _, line: lines.append(line)) == []
     assert "the machines still exist" in lines[0]
     assert not store.directory.exists()
     assert cluster.store.state_file.exists()

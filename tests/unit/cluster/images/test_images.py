@@ -80,13 +80,13 @@ def test_an_image_has_the_given_files_and_settings(tree: Tree, tmp_path: Path) -
     assert config["Env"][0].startswith("PATH=")
 
 
-def test_a_program_brings_its_libraries() -> None:
+def test_a_packed_program_includes_its_shared_libraries() -> None:
     tree = Tree()
     add_program(tree, Path("/bin/ls"), "/bin/ls")
     assert any("/libc.so" in name for name in tree.files)
 
 
-def test_what_cannot_be_packed_is_refused(tmp_path: Path) -> None:
+def test_pack_refuses_invalid_input(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="nothing to pack"):
         pack("web", Tree(), Settings(), tmp_path / "a.tar")
     with pytest.raises(UsageError, match="absolute"):

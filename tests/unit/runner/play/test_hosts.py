@@ -132,12 +132,12 @@ def test_later_plays_can_use_add_host_and_group_by(project: Project) -> None:
         - hosts: a,b
           gather_facts: false
           tasks:
-            - add_host: {name: new, groups: [made], colour: red}
+            - add_host: {name: new, groups: [made], color: red}
             - group_by: {key: "is_{{ inventory_hostname }}"}
         - hosts: made:is_b
           gather_facts: false
           tasks:
-            - debug: {msg: "{{ colour | default('none') }} {{ group_names }}"}
+            - debug: {msg: "{{ color | default('none') }} {{ group_names }}"}
     """)
     assert run.messages("new") == ["red ['made']"]
     assert run.messages("b") == ["none ['is_b', 'web']"]

@@ -12,8 +12,7 @@ from provision.machines.driver import ClusterSpec
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant import shape as vagrant_shape
 from provision.machines.vagrant.command import clean, failure
-
-from .fake_vagrant import Fakes
+from tests.unit.machines.fake_vagrant import Fakes
 
 INTERFACES = """\
 Name:            vboxnet0

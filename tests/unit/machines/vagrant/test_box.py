@@ -14,8 +14,7 @@ from provision.machines.vagrant import box as vagrant_box
 from provision.machines.vagrant import box_files as files
 from provision.machines.vagrant.box import Box
 from provision.resources import resource
-
-from .fake_vagrant import Fakes
+from tests.unit.machines.fake_vagrant import Fakes
 
 MIRROR = Mirror(("deb http://mirror.example/debian bookworm main",), Path("/keys/debian.gpg"))
 

@@ -73,7 +73,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     )
     store.write_file(store.directory / "host_vars" / "c-node-3.yml", "docker_python_sdk: true\n")
     specs = cluster.shape.specs("c")
-    machines = with_baked_images(cluster, specs, {}, say=lambda machine, line: None)
+    machines = with_baked_images(cluster, specs, {}, progress=lambda machine, line: None)
     assert [spec.image for spec in machines] == ["image-1", "image-2", "image-3", "image-1"]
     assert baked == [
         ("bookworm", {"consul_version": "1.8.7"}),

@@ -19,8 +19,7 @@ from provision.machines.driver import ClusterSpec, MachineSpec, MachineState
 from provision.machines.vagrant import driver as vagrant_module
 from provision.machines.vagrant.driver import VagrantDriver
 from provision.machines.vagrant.shape import ShapeFolder, mark
-
-from .fake_vagrant import Fakes, status
+from tests.unit.machines.fake_vagrant import Fakes, status
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIexample"
 UP = f"""\

@@ -152,7 +152,7 @@ def test_an_older_version_of_consul_is_refused_first(
         view = None
 
         def __init__(self, cluster: Cluster) -> None:
-            self.cluster, self.say = cluster, lines.append
+            self.cluster, self.progress = cluster, lines.append
 
         def require(self, checks: object) -> None:
             lines.append(f"{len(list(checks))} checks")  # type: ignore[call-overload]
