@@ -30,7 +30,7 @@ _REMEDIES = {
     "chroot mode|subuid|newuidmap": "run `make prerequisites` in provision's checkout",
     "failed to fetch": "check apt's mirror and the proxy in HTTP_PROXY",
 }
-"""Maps patterns in mmdebstrap's log to the actions that fix them."""
+"""The action that fixes each pattern in mmdebstrap's log."""
 
 # mmdebstrap mounts /dev/shm into its temporary folder, and could empty it after a failure if both
 # were the host's. The private file system also disappears if the build is killed.

@@ -34,14 +34,8 @@ Function = Callable[..., Any]
 _CLASSES = {"filter": "FilterModule", "test": "TestModule"}
 _KINDS = ("action", "cache", "callback", "connection", "lookup", "module", "module_utils", "vars")
 """The kinds of plugins that ansible-core finds beside playbooks and in roles."""
-_FULL_NAMES = {
-    "json_query": "community.general.json_query",
-    **{
-        name: f"ansible.netcommon.{name}"
-        for name in "hwaddr ipaddr ipmath ipsubnet ipv4 ipv6 ipwrap macaddr nthhost".split()  # noqa: SIM905
-    },
-}
-"""Common filters whose short names ansible-core redirects to a collection."""
+_ADDRESS_FILTER = r"ip(addr|math|subnet|v4|v6|wrap)|(hw|mac)addr|nthhost"
+"""Filters of ansible.utils that had short names in older versions of Ansible."""
 _lock = threading.RLock()
 
 
@@ -151,7 +145,9 @@ PLUGINS = Plugins()
 
 def how_to_get(name: str) -> str | None:
     """Return a hint for an unknown filter, test or lookup."""
-    words = _FULL_NAMES.get(name, name).split(".")
+    if re.fullmatch(_ADDRESS_FILTER, name):
+        return f"use its full name: ansible.utils.{name}"
+    words = ("community.general.json_query" if name == "json_query" else name).split(".")
     if len(words) < 3 or name.startswith(("ansible.builtin.", "ansible.legacy.")):
         return None
     is_too_old = installed_ansible() and not _ansible_loaders()

@@ -17,7 +17,7 @@ from tests.soak.plan import closing
 from tests.soak.results import Outcome
 from tests.soak.witness import LastingWriter, writing
 
-Say = Callable[[str], object]
+LineProgress = Callable[[str], object]
 
 SERVICE_FAULTS = {"kill dockerd": "Docker Engine killed", "kill consul": "Consul killed"}
 """Operations that are also faults, with their names in docs/reliability.md."""
@@ -62,7 +62,7 @@ def soak(
     *,
     completed: int = 0,
     seconds: float = math.inf,
-    progress: Say,
+    progress: LineProgress,
     report: Callable[[Outcome], object] = lambda outcome: None,
 ) -> Result:
     """Run a sequence of operations on a new cluster while writers run, then verify the cluster.
@@ -125,7 +125,7 @@ def _run_operations(
     sequence: Sequence[Operation],
     completed: int,
     deadline: float,
-    progress: Say,
+    progress: LineProgress,
     recorder: _Recorder,
 ) -> tuple[State, list[tuple[str, float]]]:
     state, steps = start, []

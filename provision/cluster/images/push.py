@@ -19,7 +19,7 @@ from provision.cluster.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 
-Say = Callable[[str, str], None]
+LineProgress = Callable[[str, str], None]
 """Shows a line of progress. It takes a node's name (or "") and the line, and is thread-safe."""
 
 _PROGRESS_INTERVAL = 3.0
@@ -75,7 +75,7 @@ def push(
     cluster: Cluster,
     source: ImageSource,
     nodes: Sequence[str],
-    progress: Say,
+    progress: LineProgress,
     *,
     check: bool = False,
     force: bool = False,
@@ -102,7 +102,7 @@ def push(
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
-def copy_to_new_nodes(cluster: Cluster, progress: Say) -> list[str]:
+def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
     """Copy the images of services to nodes that lack them and cannot pull them from a registry.
 
     Otherwise, nodes that were added after `image push` could not run the services' tasks. If a copy
@@ -166,7 +166,7 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
 
 
 def _send(
-    source: ImageSource, lacking: Sequence[tuple[str, Engine]], progress: Say
+    source: ImageSource, lacking: Sequence[tuple[str, Engine]], progress: LineProgress
 ) -> list[Pushed]:
     pipes = [Pipe() for _ in lacking]
     fanout = Fanout(pipes)
@@ -194,7 +194,9 @@ def _send(
         reporter.join()
 
 
-def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: Say) -> Pushed:
+def _load(
+    node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: LineProgress
+) -> Pushed:
     began = time.monotonic()
     try:
         with engine_errors(node):
@@ -212,7 +214,9 @@ def _load(node: str, engine: Engine, pipe: Pipe, source: ImageSource, progress: 
     return Pushed(node, "loaded", seconds)
 
 
-def _show_progress(fanout: Fanout, size: int, finished: threading.Event, progress: Say) -> None:
+def _show_progress(
+    fanout: Fanout, size: int, finished: threading.Event, progress: LineProgress
+) -> None:
     reported = -1
     while not finished.wait(_PROGRESS_INTERVAL):
         if fanout.is_complete:

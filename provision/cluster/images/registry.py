@@ -16,7 +16,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, engine_of
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
-from provision.cluster.images.push import Pushed, Say, push
+from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource, archive_source
 from provision.cluster.plays import run_playbooks
 from provision.cluster.tls import RENEW_BEFORE, TlsFiles
@@ -99,7 +99,7 @@ def _declare(
 def run(
     workspace: Path,
     name: str,
-    progress: Say,
+    progress: LineProgress,
     subscribers: Sequence[Subscriber] = (),
     *,
     node: str | None = None,
@@ -145,7 +145,7 @@ def run(
 
 
 def publish(
-    cluster: Cluster, registry: Registry, source: ImageSource, progress: Say
+    cluster: Cluster, registry: Registry, source: ImageSource, progress: LineProgress
 ) -> list[Pushed]:
     """Push images to the registry through the Engine of its node, and return that node's result.
 
@@ -166,7 +166,7 @@ def publish(
     return results
 
 
-def _load_default_image(cluster: Cluster, node: str, progress: Say) -> None:
+def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> None:
     with engine_errors(node):
         if images.find_image(engine_of(cluster, node), DEFAULT_IMAGE) is not None:
             return

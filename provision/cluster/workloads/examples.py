@@ -12,7 +12,7 @@ from pathlib import Path
 from provision.cluster.cluster import Cluster
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package, add_wheel
-from provision.cluster.images.push import Say, nodes_without, push
+from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.errors import UsageError
 from provision.resources import resource
@@ -97,7 +97,7 @@ def require(cluster: Cluster, example: Example) -> None:
             )
 
 
-def load_image(cluster: Cluster, example: Example, progress: Say) -> None:
+def load_image(cluster: Cluster, example: Example, progress: LineProgress) -> None:
     """Build an example's image and load it on the nodes, unless all of them have it.
 
     Raises:

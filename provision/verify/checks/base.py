@@ -281,7 +281,7 @@ class ClusterView:
     def for_each(
         self, nodes: Sequence[Node], check_node: Callable[[Node], Iterable[Finding]]
     ) -> list[Finding]:
-        """Call ``ask`` for several nodes in parallel; return all findings in the nodes' order.
+        """Call ``check_node`` for nodes in parallel, and return the findings in their order.
 
         A node may report findings about others. If several nodes report the same finding, it is
         returned once, with the names of these nodes.

@@ -15,7 +15,7 @@ from tests.unit.playbook.support import CATALOG, Write, errors_in, only_error, p
 AT = Location("site.yml", 1, 1)
 
 
-def progress(text: str) -> str:
+def debug_task(text: str) -> str:
     return f"- debug: {{msg: {text}}}\n"
 
 
@@ -25,7 +25,7 @@ def messages(nodes: object) -> list[str]:
 
 @pytest.fixture
 def web(write: Write) -> Write:
-    write("roles/web/tasks/main.yml", progress("web"))
+    write("roles/web/tasks/main.yml", debug_task("web"))
     write("roles/web/handlers/main.yml", "- name: restart\n  debug: {msg: again}\n")
     write("roles/web/defaults/main.yml", "port: 80\nhost: default\n")
     write("roles/web/vars/main.yml", "port: 443\n")
@@ -65,7 +65,7 @@ def test_an_entry_sets_keywords_and_variables_of_its_role(web: Write) -> None:
 
 
 def test_handlers_of_the_play_come_after_those_of_its_roles(web: Write) -> None:
-    web("roles/late/tasks/main.yml", progress("late"))
+    web("roles/late/tasks/main.yml", debug_task("late"))
     web("roles/late/handlers/main.yml", "- name: late\n  debug:\n")
     play = play_of(
         web(
@@ -92,10 +92,10 @@ def first_uses(nodes: object) -> list[str]:
 
 
 def test_dependencies_run_first_and_once(write: Write) -> None:
-    write("roles/base/tasks/main.yml", progress("base"))
-    write("roles/a/tasks/main.yml", progress("a"))
+    write("roles/base/tasks/main.yml", debug_task("base"))
+    write("roles/a/tasks/main.yml", debug_task("a"))
     write("roles/a/meta/main.yml", "dependencies: [base]")
-    write("roles/b/tasks/main.yml", progress("b"))
+    write("roles/b/tasks/main.yml", debug_task("b"))
     write("roles/b/meta/main.yml", "dependencies: [{role: base}, a]")
     play = play_of(write("site.yml", "- hosts: all\n  roles: [a, b, b]"))
     assert first_uses(play.sections[1]) == ["base", "a", "b"]
@@ -104,13 +104,13 @@ def test_dependencies_run_first_and_once(write: Write) -> None:
 
 
 def test_a_role_with_other_variables_runs_again(write: Write) -> None:
-    write("roles/r/tasks/main.yml", progress("r"))
+    write("roles/r/tasks/main.yml", debug_task("r"))
     path = write("site.yml", "- hosts: all\n  roles: [{role: r, x: 1}, {role: r, x: 2}, r]")
     assert messages(play_of(path).sections[1]) == ["r", "r", "r"]
 
 
 def test_a_dependency_with_another_condition_runs_again(write: Write) -> None:
-    write("roles/base/tasks/main.yml", progress("base"))
+    write("roles/base/tasks/main.yml", debug_task("base"))
     write("roles/a/meta/main.yml", "dependencies: [base]")
     write("roles/b/meta/main.yml", "dependencies: [base]")
     path = write("site.yml", "- hosts: all\n  roles: [{role: a, when: false}, b]")
@@ -119,16 +119,16 @@ def test_a_dependency_with_another_condition_runs_again(write: Write) -> None:
 
 
 def test_a_role_that_allows_duplicates_runs_again(write: Write) -> None:
-    write("roles/r/tasks/main.yml", progress("r"))
+    write("roles/r/tasks/main.yml", debug_task("r"))
     write("roles/r/meta/main.yml", "allow_duplicates: true")
     path = write("site.yml", "- hosts: all\n  roles: [r, r]")
     assert messages(play_of(path).sections[1]) == ["r", "r"]
 
 
 def test_import_role_repeats_the_role_but_not_its_dependencies(write: Write) -> None:
-    write("roles/base/tasks/main.yml", progress("base"))
-    write("roles/a/tasks/main.yml", progress("a"))
-    write("roles/a/tasks/other.yml", progress("other"))
+    write("roles/base/tasks/main.yml", debug_task("base"))
+    write("roles/a/tasks/main.yml", debug_task("a"))
+    write("roles/a/tasks/other.yml", debug_task("other"))
     write("roles/a/meta/main.yml", "dependencies: [base]")
     path = write(
         "site.yml",
@@ -152,7 +152,7 @@ def test_import_role_repeats_the_role_but_not_its_dependencies(write: Write) -> 
 
 def test_a_role_can_import_its_other_task_files(write: Write, tmp_path: Path) -> None:
     write("roles/r/tasks/main.yml", "- import_role: {name: r, tasks_from: part}")
-    write("roles/r/tasks/part.yml", progress("part"))
+    write("roles/r/tasks/part.yml", debug_task("part"))
     play = play_of(write("site.yml", "- hosts: all\n  roles: [r]"))
     assert messages(play.sections[1]) == ["part"]
     inside = load_role(
@@ -168,11 +168,11 @@ def test_a_role_cannot_import_itself(write: Write) -> None:
 
 
 def test_files_in_the_role_have_precedence(write: Write) -> None:
-    write("more.yml", progress("playbook"))
+    write("more.yml", debug_task("playbook"))
     write("roles/r/tasks/main.yml", "- import_tasks: more.yml\n- import_tasks: sub/in.yml")
-    write("roles/r/tasks/more.yml", progress("role"))
+    write("roles/r/tasks/more.yml", debug_task("role"))
     write("roles/r/tasks/sub/in.yml", "- import_tasks: deep.yml\n- import_tasks: more.yml")
-    write("roles/r/tasks/sub/deep.yml", progress("deep"))
+    write("roles/r/tasks/sub/deep.yml", debug_task("deep"))
     path = write("site.yml", "- hosts: all\n  roles: [r]")
     assert messages(play_of(path).sections[1]) == ["role", "deep", "role"]
 
@@ -270,8 +270,8 @@ def test_argument_specs_become_the_first_task(web: Write) -> None:
 
 def test_load_role_reads_the_chosen_files_and_dependencies(web: Write, tmp_path: Path) -> None:
     web("roles/web/meta/main.yml", "dependencies: [base]")
-    web("roles/base/tasks/main.yml", progress("base"))
-    web("roles/web/tasks/other.yml", progress("other"))
+    web("roles/base/tasks/main.yml", debug_task("base"))
+    web("roles/web/tasks/other.yml", debug_task("other"))
     web("roles/web/vars/other.yml", "x: 1")
     loaded = load_role(
         "web",
@@ -300,9 +300,9 @@ def test_load_role_reports_a_missing_file(web: Write, tmp_path: Path, part: str)
 
 
 def test_roles_of_the_playbook_come_before_the_roles_path(write: Write, tmp_path: Path) -> None:
-    write("mine/roles/r/tasks/main.yml", progress("own"))
-    write("shared/r/tasks/main.yml", progress("shared"))
-    write("shared/s/tasks/main.yml", progress("s"))
+    write("mine/roles/r/tasks/main.yml", debug_task("own"))
+    write("shared/r/tasks/main.yml", debug_task("shared"))
+    write("shared/s/tasks/main.yml", debug_task("s"))
     base, path = tmp_path / "mine", [tmp_path / "shared"]
     for name, expected in (("r", "own"), ("s", "s")):
         loaded = load_role(name, CATALOG, at=AT, settings=Settings(), base=base, roles_path=path)
@@ -310,8 +310,8 @@ def test_roles_of_the_playbook_come_before_the_roles_path(write: Write, tmp_path
 
 
 def test_a_linked_folder_of_a_role_is_read(write: Write, tmp_path: Path) -> None:
-    write("shared/part.yml", progress("shared"))
-    write("roles/r/tasks/main.yml", progress("r"))
+    write("shared/part.yml", debug_task("shared"))
+    write("roles/r/tasks/main.yml", debug_task("r"))
     (tmp_path / "roles/r/tasks/linked").symlink_to(tmp_path / "shared")
     path = write(
         "site.yml", "- hosts: all\n  tasks: [import_role: {name: r, tasks_from: linked/part}]"
