@@ -56,7 +56,6 @@ def verify(
         view = cluster.view(
             sessions,
             unreachable=note_stopped(rows, UnreachableNodes()),
-            patience=0.5,
             more_sessions=lambda: opened.enter_context(SessionPool()),
         )
         thread = ThreadPoolExecutor(1, thread_name_prefix="image")

@@ -7,10 +7,11 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
+from dataclasses import replace
 from typing import Any
 
 from provision.errors import TaskFailed, Unreachable
-from provision.transport.session import Request, Sessions
+from provision.transport.session import Request, Session, Sessions
 from provision.transport.target import Become, Target
 from provision.verify.checks.base import (
     CONNECTION_REFUSED,
@@ -29,6 +30,9 @@ RETRY_INTERVAL = 10.0
 
 EXTRA_SESSION_AFTER = 2.0
 """Seconds without progress after which another session is opened to a node."""
+
+SLOW_NODE_FACTOR = 5
+"""A node that was slow to connect gets this many times as long to answer, and to connect again."""
 
 
 class UnreachableNodes:
@@ -60,7 +64,8 @@ class NodeSessions:
     """Ensure that only one thread at a time uses a session to a node.
 
     An agent handles one request at a time, and a Docker Engine without a quorum takes 20 seconds to
-    answer. This class therefore opens another session if no request finishes for a while.
+    answer. This class therefore opens another session if no request finishes for a while. It waits
+    longer for a slow node, which further sessions would only overload.
 
     Parameters:
         first: sessions to use first.
@@ -72,17 +77,17 @@ class NodeSessions:
         self._idle = [first]
         self._changed = threading.Condition()
         self._last_progress: float | None = None  # None until there is a connection
+        self._allowance = 0.0  # seconds that the node may need because it is slow
 
     @contextmanager
     def borrowed(self) -> Iterator[Sessions]:
         """Yield sessions, and prevent other threads from using them for this node."""
         with self._changed:
             while not self._idle:
+                delay = max(EXTRA_SESSION_AFTER, self._allowance)
                 if self._last_progress is None:
                     self._changed.wait()
-                elif (
-                    remaining := self._last_progress + EXTRA_SESSION_AFTER - time.monotonic()
-                ) > 0:
+                elif (remaining := self._last_progress + delay - time.monotonic()) > 0:
                     self._changed.wait(remaining)
                 else:
                     self._last_progress = time.monotonic()
@@ -96,12 +101,17 @@ class NodeSessions:
                 self._last_progress = time.monotonic()
                 self._changed.notify()
 
-    def connected(self) -> None:
-        """Record that the first session is open, so that further ones may be opened."""
+    def connect(self, sessions: Sessions, target: Target) -> Session:
+        """Return the session to the node, and allow further ones. Raises Unreachable."""
+        began = time.monotonic()
+        timeout = max(target.connect_timeout, self._allowance)
+        session = sessions.get(replace(target, connect_timeout=timeout), Become())
         with self._changed:
             if self._last_progress is None:
                 self._last_progress = time.monotonic()
+                self._allowance = SLOW_NODE_FACTOR * (self._last_progress - began)
                 self._changed.notify_all()
+        return session
 
 
 class AgentNodes:
@@ -206,9 +216,10 @@ class AgentNodes:
             if began > asked_at:
                 return result
             try:
-                session = sessions.get(self._targets[node], Become())
                 if node_sessions:
-                    node_sessions.connected()
+                    session = node_sessions.connect(sessions, self._targets[node])
+                else:
+                    session = sessions.get(self._targets[node], Become())
                 began = time.monotonic()
                 result = session.call(Request(module, arguments, timeout=timeout)).result
             except (Unreachable, TaskFailed) as error:  # TaskFailed: sudo is not allowed

@@ -13,7 +13,7 @@ from provision.errors import Unreachable
 from provision.transport.session import Reply, Request
 from provision.transport.target import Target
 from provision.verify.checks.base import CONNECTION_REFUSED, TIMED_OUT, Answer, HttpRequest
-from provision.verify.nodes import AgentNodes, UnreachableNodes
+from provision.verify.nodes import SLOW_NODE_FACTOR, AgentNodes, UnreachableNodes
 
 
 class FailingSessions:
@@ -94,6 +94,42 @@ def test_a_busy_session_does_not_hold_up_other_questions() -> None:
     answered.set()
     thread.join()
     assert slow[0].stdout == "slow"
+
+
+def test_a_slow_node_gets_more_time_before_and_for_another_session(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """More sessions would overload it, and their timeouts would make it look unreachable."""
+    monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
+    login_time = 0.2
+    answered = threading.Event()
+    waited: list[float] = []
+    timeouts: list[float] = []
+
+    class SlowSessions(FakeSessions):
+        def get(self, target: Target, become: Any = None) -> Any:
+            time.sleep(login_time)
+            return self
+
+        def call(self, request: Request) -> Reply:
+            assert answered.wait(30)
+            return super().call(request)
+
+    class ExtraSessions(FakeSessions):
+        def get(self, target: Target, become: Any = None) -> Any:
+            waited.append(time.monotonic() - began)
+            timeouts.append(target.connect_timeout)
+            answered.set()
+            return self
+
+    slow: Any = SlowSessions({"rc": 0})
+    extra: Any = ExtraSessions({"rc": 0})
+    nodes = AgentNodes({"n1": Target("n1", connect_timeout=0.1)}, slow, more_sessions=lambda: extra)
+    began = time.monotonic()
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(lambda command: nodes.run("n1", command), ["first", "second"]))
+    assert waited[0] >= SLOW_NODE_FACTOR * login_time
+    assert timeouts[0] >= SLOW_NODE_FACTOR * login_time
 
 
 @pytest.mark.parametrize("method", ["GET", "PUT"])
