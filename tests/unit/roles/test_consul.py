@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from textwrap import dedent
 from types import MappingProxyType
 from typing import Any
 
@@ -19,7 +20,7 @@ from provision.located import trust
 from provision.runner.events import HostFinished
 from provision.templating.templar import Templar
 from provision.verify.consul_tokens import ConsulTokens
-from tests.unit.runner.harness import Project
+from tests.unit.runner.harness import Project, Recorded
 
 ROOT = Path(__file__).parents[3]
 ROLE = ROOT / "playbooks" / "roles" / "consul"
@@ -190,43 +191,63 @@ STAGES = [
 
 @pytest.mark.parametrize(("stages", "expected"), STAGES)
 def test_a_running_cluster_continues_from_its_stage(
-    stages: tuple[int, ...], expected: list[int]
+    tmp_path: Path, stages: tuple[int, ...], expected: list[int]
 ) -> None:
-    by_node = statuses(**dict(zip(ADDRESSES, stages, strict=True)))
-    hostvars = {name: {"consul_status": status} for name, status in by_node.items()}
-    assert value("consul_stages", hostvars=hostvars) == expected
+    known = statuses(**dict(zip(ADDRESSES, stages, strict=True)))
+    assert chosen_stages(tmp_path, known) == expected
 
 
-def test_tls_and_acls_can_stay_disabled() -> None:
-    hostvars = {n: {"consul_status": s} for n, s in statuses(n1=0, n2=0, n3=0, n4=0).items()}
-    assert value("consul_stages", hostvars=hostvars, consul_secure=False) == [0]
+def test_tls_and_acls_can_stay_disabled(tmp_path: Path) -> None:
+    assert chosen_stages(tmp_path, statuses(n1=0, n2=0, n3=0, n4=0), consul_secure=False) == [0]
+
+
+def chosen_stages(folder: Path, known: Mapping[str, Any], **settings: Any) -> Any:
+    """Return the stages that the role chooses, although an earlier play has chosen others."""
+    tasks = """
+    - set_fact: {consul_stages: [1, 2, 3]}
+    - import_role: {name: consul, tasks_from: choose_stages.yml}
+    - debug: {msg: "{{ consul_stages }}"}
+    """
+    (stages,) = run_tasks(folder, dedent(tasks), known, settings, check=False).messages("n1")
+    return stages
+
+
+def run_tasks(
+    folder: Path, tasks: str, known: Mapping[str, Any], settings: Mapping[str, Any], *, check: bool
+) -> Recorded:
+    """Run tasks without nodes.
+
+    Parameters:
+        known: the status of each host of the run.
+    """
+    project = Project(folder)
+    (folder / "roles").symlink_to(ROLE.parent)
+    for name, status in known.items():
+        project.write(f"host_vars/{name}.yml", yaml.safe_dump({"consul_status": status}))
+    hosts = "\n".join(f"{name} cluster_address={ADDRESSES[name]}" for name in known or ["n1"])
+    return project.tasks(
+        tasks,
+        inventory=f"{hosts}\n[consul_servers]\nn1\nn2\nn3\n[consul_clients]\nn4\n",
+        extra_vars={
+            "consul_gossip_key": "k" * 43 + "=",
+            "consul_acl_seed": SEED,
+            "consul_tls_files": "/somewhere",
+            **settings,
+        },
+        check=check,
+        limit=",".join(known or ["n1"]),
+    )
 
 
 @pytest.fixture
 def play(tmp_path: Path) -> Callable[..., str]:
-    """Play tasks of the role in check mode, without nodes, and return the errors."""
+    """Play tasks of the role in check mode, and return the errors."""
 
     def play_tasks(
-        tasks_from: str, known: Mapping[str, Any] = MappingProxyType({}), **more: Any
+        tasks_from: str, known: Mapping[str, Any] = MappingProxyType({}), **settings: Any
     ) -> str:
-        project = Project(tmp_path)
-        (tmp_path / "roles").symlink_to(ROLE.parent)
-        for name, status in known.items():
-            project.write(f"host_vars/{name}.yml", yaml.safe_dump({"consul_status": status}))
-        settings = {
-            "consul_gossip_key": "k" * 43 + "=",
-            "consul_acl_seed": SEED,
-            "consul_tls_files": "/somewhere",
-            **more,
-        }
-        hosts = "\n".join(f"{name} cluster_address={ADDRESSES[name]}" for name in known or ["n1"])
-        run = project.tasks(
-            f"- import_role: {{name: consul, tasks_from: {tasks_from}}}",
-            inventory=f"{hosts}\n[consul_servers]\nn1\nn2\nn3\n[consul_clients]\nn4\n",
-            extra_vars=settings,
-            check=True,
-            limit=",".join(known or ["n1"]),
-        )
+        tasks = f"- import_role: {{name: consul, tasks_from: {tasks_from}}}"
+        run = run_tasks(tmp_path, tasks, known, {"consul_stages": [3], **settings}, check=True)
         results = [event.result for event in run.of(HostFinished)]
         return "\n".join(str(result["msg"]) for result in results if result.get("failed"))
 

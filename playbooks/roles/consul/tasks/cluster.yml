@@ -36,11 +36,13 @@
     - name: Read the status of the node
       ansible.builtin.import_tasks: status.yml
 
+    - name: Choose the security stages
+      ansible.builtin.import_tasks: choose_stages.yml
+
     - name: Check the preconditions
       ansible.builtin.import_tasks: preconditions.yml
       any_errors_fatal: true
 
-    # Enabling TLS and ACLs in a running cluster takes three stages. All other runs have one stage.
     - name: Configure and start Consul
       ansible.builtin.include_tasks: stage.yml
       loop: "{{ consul_stages }}"

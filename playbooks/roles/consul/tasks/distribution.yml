@@ -12,6 +12,11 @@
   failed_when: false
   check_mode: false
 
+# `apt-cache show` prints a file name for an available package, and a status for an installed one.
+- name: Decide whether the distribution has the package
+  ansible.builtin.set_fact:
+    consul_package_exists: "{{ consul_package.stdout is search('Filename: | ok installed') }}"
+
 - name: Install the package
   ansible.builtin.apt:
     name: consul

@@ -6,6 +6,17 @@
     src: /etc/resolv.conf
   register: consul_resolv
 
+- name: Separate the name servers from the other settings
+  ansible.builtin.set_fact:
+    consul_resolvers: "{{ consul_resolv_lines | select('match', 'nameserver ') | map('split') | map(attribute=1) | list }}"
+    consul_resolv_others: "{{ consul_resolv_lines | reject('match', 'nameserver ') | list }}"
+  vars:
+    consul_resolv_lines: "{{ (consul_resolv.content | b64decode).splitlines() }}"
+
+- name: Detect systemd-resolved
+  ansible.builtin.set_fact:
+    consul_uses_resolved: "{{ consul_resolvers == ['127.0.0.53'] }}"
+
 # With systemd-resolved, /etc/resolv.conf does not contain the actual name servers.
 - name: Read the configuration of systemd-resolved
   ansible.builtin.command: systemd-analyze cat-config systemd/resolved.conf
@@ -51,6 +62,11 @@
     owner: root
     group: root
     mode: "0644"
+  vars:
+    # The name servers in the configuration of systemd-resolved, except the one that this role adds.
+    consul_resolved_servers: >-
+      {{ consul_resolved_config.stdout_lines | default([]) | select('match', 'DNS *=') | map('regex_replace', '^DNS *= *', '')
+         | map('split') | flatten | map('regex_replace', '[#%].*$', '') | reject('equalto', '127.0.0.1') | unique | list }}
 
 - name: Install dnsmasq
   ansible.builtin.apt:

@@ -5,7 +5,7 @@
     that: consul_status.datacenters | difference([consul_datacenter]) | length == 0
     fail_msg: >-
       {{ inventory_hostname }} is in datacenter {{ consul_status.datacenters | join(', ') }}, not {{ consul_datacenter }}.
-      {{ consul_takeover_hint }}
+      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
     quiet: true
 
 - name: Check that the inventory contains all servers of the cluster
@@ -13,7 +13,8 @@
     that: consul_status.servers | difference(groups['consul_servers']) | length == 0
     fail_msg: >-
       {{ inventory_hostname }} is in a cluster with servers that are not in this inventory:
-      {{ consul_status.servers | difference(groups['consul_servers']) | join(', ') }}. {{ consul_takeover_hint }}
+      {{ consul_status.servers | difference(groups['consul_servers']) | join(', ') }}.
+      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
     quiet: true
 
 - name: Check that the cluster accepts the tokens of this inventory
@@ -21,7 +22,7 @@
     that: not consul_status.rejected or consul_status.leader | length == 0 or consul_status.stage | int < 3
     fail_msg: >-
       {{ inventory_hostname }} is in a cluster that does not know the tokens of this inventory's consul_acl_seed.
-      {{ consul_takeover_hint }}
+      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
     quiet: true
 
 - name: Check that TLS and ACLs stay enabled
@@ -36,7 +37,8 @@
   ansible.builtin.assert:
     that: consul_leaders | length <= 1
     fail_msg: >-
-      The nodes are in different clusters, whose leaders are {{ consul_leaders | join(', ') }}. {{ consul_takeover_hint }}
+      The nodes are in different clusters, whose leaders are {{ consul_leaders | join(', ') }}.
+      Nothing was changed. To move a node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
     quiet: true
   run_once: true
 

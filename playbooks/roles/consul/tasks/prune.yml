@@ -24,7 +24,7 @@
   delegate_to: "{{ consul_leader_host }}"
   no_log: true
   vars:
-    consul_token_name: "{{ item.Description | regex_replace('^provision: (.*) \\(' ~ consul_seed_id ~ '\\)$', '\\1') }}"
+    consul_token_name: "{{ item.Description | regex_replace('^provision: (.*) [(]' ~ consul_seed_id ~ '[)]$', '\\1') }}"
   when:
     - consul_nodes | difference(ansible_play_hosts) | length == 0
     - consul_token_name not in consul_token_names

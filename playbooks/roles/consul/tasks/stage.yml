@@ -52,9 +52,10 @@
   failed_when: false
   check_mode: false
 
+# The leader restarts last, so that there is only one election.
 - name: Restart outdated agents, one at a time
   ansible.builtin.include_tasks: restart.yml
-  loop: "{{ consul_restart_order }}"
+  loop: "{{ consul_statuses | sort(attribute='leads') | map(attribute='host') | list }}"
   loop_control:
     loop_var: consul_host
   run_once: true

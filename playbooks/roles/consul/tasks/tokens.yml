@@ -128,5 +128,5 @@
   when:
     - consul_is_server
     - consul_authority_token == consul_management_token  # not during a rotation
-    - consul_stages | length == 1  # not while an existing cluster is migrated to TLS and ACLs
+    - consul_stages | default([3]) == [3]  # not while a running cluster gets TLS and ACLs
     - consul_created_tokens is changed

@@ -33,25 +33,10 @@ consul_statuses: >-
 consul_running: "{{ consul_statuses | selectattr('leader') | list }}"
 consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 
-# The stages that this run goes through, so that all nodes can communicate throughout:
-#   0  no TLS and no ACLs
-#   1  servers accept TLS and plain connections; ACLs are enabled and allow everything
-#   2  nodes connect to servers with TLS; agents have tokens
-#   3  servers refuse plain connections; ACLs deny what no token allows
-# A new cluster starts with the last one.
-consul_stages: >-
-  {{ [0] if not consul_secure | bool
-     else [3] if ansible_check_mode or not consul_running or consul_highest_stage | int == 3
-     else range([consul_highest_stage | int, 1] | max, 4) | list }}
-consul_highest_stage: "{{ consul_running | map(attribute='stage') | map('int') | max }}"
-
 # The leader, or the first server of the play if the nodes' status was not read.
 consul_leader_host: >-
   {{ consul_statuses | selectattr('address', 'equalto', consul_leader_response.json | regex_replace(':[0-9]+$', ''))
      | map(attribute='host') | first | default(inventory_hostname) }}
-
-consul_takeover_hint: >-
-  Nothing was changed. To move a node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
 
 # Tokens are derived from the seed: nothing has to be exchanged, and an interrupted run finds what it
 # created. docs/consul.md describes what each token allows. Roles monitoring and docker derive their own.
@@ -104,25 +89,6 @@ consul_policies:
     }
     session_prefix "" { policy = "write" }
 
-# The leader restarts last, so that there is only one election.
-consul_restart_order: >-
-  {{ (consul_statuses | rejectattr('leads') | map(attribute='host') | list)
-     + (consul_statuses | selectattr('leads') | map(attribute='host') | list) }}
-
-# The name servers in /etc/resolv.conf, and its other lines.
-consul_resolv_lines: "{{ (consul_resolv.content | b64decode).splitlines() }}"
-consul_resolvers: "{{ consul_resolv_lines | select('match', 'nameserver ') | map('regex_replace', '^nameserver +', '') | list }}"
-consul_resolv_others: "{{ consul_resolv_lines | reject('match', 'nameserver ') | list }}"
-consul_uses_resolved: "{{ consul_resolvers == ['127.0.0.53'] }}"
-
-# The name servers in the configuration of systemd-resolved, except the one that this role adds.
-consul_resolved_servers: >-
-  {{ consul_resolved_config.stdout_lines | default([]) | select('match', 'DNS *=') | map('regex_replace', '^DNS *= *', '')
-     | map('split') | flatten | map('regex_replace', '[#%].*$', '') | reject('equalto', '127.0.0.1') | unique | list }}
-
 # The address at which other nodes reach this one.
 consul_address: >-
   {{ cluster_address | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
-
-# `apt-cache show` prints a file name for an available package, and a status for an installed one.
-consul_package_exists: "{{ consul_package.stdout is search('Filename: | ok installed') }}"
