@@ -48,11 +48,9 @@ def status(lab: CommandLine, expect: int | None = 0) -> dict[str, Any]:
 
 
 def firing_alerts(lab: CommandLine) -> set[tuple[str, str]]:
-    return {
-        (alert["name"], alert["node"].removeprefix(f"{lab.cluster}-"))
-        for alert in status(lab, expect=None)["alerts"]
-        if alert["state"] == "firing"
-    }
+    """Return the name and node of each alert that fires, according to Prometheus."""
+    labels = [series["metric"] for series in query(lab, 'ALERTS{alertstate="firing"}')]
+    return {(alert["alertname"], alert.get("node", "")) for alert in labels}
 
 
 def eventually(condition: Callable[[], bool]) -> bool:
@@ -148,9 +146,11 @@ def test_only_prometheus_can_read_metrics_and_its_token(lab: CommandLine) -> Non
 def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     lab.on(2, "systemctl stop consul")
     lab.run("machine", "stop", lab.node(3))
-    expected = {("ConsulDown", "node-2"), ("NodeLost", "node-3"), ("ConsulQuorumLost", "")}
+    expected = {("ConsulDown", lab.node(2)), ("NodeLost", lab.node(3)), ("ConsulQuorumLost", "")}
     try:
         assert eventually(lambda: expected <= firing_alerts(lab)), firing_alerts(lab)
+        alerts = status(lab, expect=2)["alerts"]
+        assert expected <= {(alert["name"], alert["node"]) for alert in alerts}
         assert lab.run("monitoring", "status", expect=2).stdout.count("firing") >= 3
     finally:
         lab.run("machine", "start", lab.node(3))

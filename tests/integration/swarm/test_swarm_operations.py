@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import json
 import os
+import random
 import signal
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -188,7 +190,8 @@ def test_a_plan_changes_nothing(lab: CommandLine) -> None:
 
 def test_a_rolling_restart_of_engines_keeps_services_running(lab: CommandLine) -> None:
     service = f"docker service create -q --name steady --replicas 2 {OPTIONS}"
-    lab.on(1, f"{service} provision/probe:1 sleep 1d")
+    command = f"sleep {random.randrange(10**8, 10**9)}"  # no other process has this command
+    lab.on(1, f"{service} provision/probe:1 {command}")
     variables = lab.state / "group_vars" / "all" / "own.yml"
     variables.write_text("docker_log_max_file: 2\n")
     changes = json.loads(lab.run("plan", "--json").stdout)["changes"]
@@ -198,7 +201,7 @@ def test_a_rolling_restart_of_engines_keeps_services_running(lab: CommandLine) -
         "Configure Docker"
     }
     start_times = {name: _engine_start_time(name) for name in names}
-    with _watch_service("steady", names) as samples:
+    with _watch_process(command) as samples:
         lab.run("up")
     assert all(_engine_start_time(name) != start_times[name] for name in names)
     assert samples
@@ -215,22 +218,17 @@ def _engine_start_time(name: str) -> str:
 
 
 @contextmanager
-def _watch_service(service: str, names: Collection[str]) -> Iterator[list[bool]]:
-    """Check repeatedly whether any container of a service runs, until the block ends."""
+def _watch_process(command: str) -> Iterator[list[bool]]:
+    """Check repeatedly whether a command runs on any node, until the block ends.
+
+    The processes of container nodes are visible on this machine.
+    """
     samples: list[bool] = []
     stopped = threading.Event()
-    list_containers = ["docker", "ps", "--quiet", "--filter", f"name={service}."]
 
     def sample() -> None:
         while not stopped.wait(0.5):
-            samples.append(
-                any(
-                    subprocess.run(
-                        ["docker", "exec", name, *list_containers], capture_output=True, check=False
-                    ).stdout
-                    for name in names
-                )
-            )
+            samples.append(command in _command_lines())
 
     thread = threading.Thread(target=sample)
     thread.start()
@@ -239,6 +237,12 @@ def _watch_service(service: str, names: Collection[str]) -> Iterator[list[bool]]
     finally:
         stopped.set()
         thread.join()
+
+
+def _command_lines() -> Iterator[str]:
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # the process has ended
+            yield (process / "cmdline").read_text(errors="replace").replace("\0", " ").strip()
 
 
 def test_up_completes_a_killed_removal_of_a_node(lab: CommandLine) -> None:
