@@ -51,10 +51,10 @@ class Shelf(Generic[T]):
             future = self._items.get(key)
             if future is not None and future.done() and not future.result().alive:
                 future = None
-            mine = future is None
+            is_opener = future is None
             if future is None:
                 future = self._items[key] = Future()
-        if mine:
+        if is_opener:
             self._open(key, future, open_)
         return future.result()
 

@@ -1,1 +1,6 @@
-"""Shared parts of the docker_* modules."""
+"""Shared parts of the docker_* modules.
+
+Every module gets its client from ``connection``. The other files are named after the object that
+they manage. For containers and services, ``*_params`` declares the parameters, and the files with
+the same prefix compare them with the Engine's state.
+"""

@@ -138,12 +138,12 @@ class _Stored:
         filters = {"filters": {"name": [self._name + "_v"]}}
         candidates = self._engine.get(f"/{self._kind}s", filters)
         prefix = self._name + "_v"
-        mine = [
+        versions = [
             candidate
             for candidate in candidates
-            if candidate["Spec"]["Name"][: len(prefix)] == prefix
+            if candidate["Spec"]["Name"].startswith(prefix) and _number(candidate)
         ]
-        return sorted((candidate for candidate in mine if _number(candidate)), key=_number)
+        return sorted(versions, key=_number)
 
     def _forget(self, versions: List[Dict[str, Any]]) -> None:
         keep = self._task.args["versions_to_keep"]

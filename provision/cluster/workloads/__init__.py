@@ -1,1 +1,5 @@
-"""Run workloads on the swarm: stacks, examples, and Docker's own client."""
+"""Run workloads on the swarm.
+
+``stacks`` deploys Compose files, and ``examples`` provides two such files with their images.
+``docker_client`` runs Docker's own client for everything else.
+"""

@@ -1,1 +1,5 @@
-"""Run foreign modules on nodes: those from Ansible, collections and ``library`` folders."""
+"""Run foreign modules on nodes: those from Ansible, collections and ``library`` folders.
+
+``call`` is the entry point. ``program`` packs a module together with the files that ``imports``
+finds.
+"""

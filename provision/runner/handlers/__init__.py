@@ -1,1 +1,5 @@
-"""Find the handlers for a notification, and keep track of those that have not run yet."""
+"""Keep track of handlers.
+
+``definitions`` finds the handlers for a notification. ``pending`` saves those that have not run
+yet, so that the next run completes an interrupted one.
+"""

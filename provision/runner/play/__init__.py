@@ -1,1 +1,5 @@
-"""A play in progress: its hosts, and each host's position among the tasks."""
+"""Keep the state of a play in progress.
+
+``state`` holds the play's hosts and their variables, and has one ``cursor`` per host, which finds
+the host's next task. The other modules select the hosts and tasks of the play.
+"""

@@ -1,1 +1,5 @@
-"""The variables that tasks see, and their order of precedence."""
+"""Provide the variables that tasks see.
+
+``layers`` puts their sources in order of precedence. ``reserved`` lists the names that nodes must
+not set, and each other module is one source.
+"""

@@ -1,1 +1,4 @@
-"""The checks as pytest-testinfra tests. Their fixtures are in provision/verify/plugin.py."""
+"""Report the checks as pytest-testinfra tests.
+
+Each file is one area of `provision verify`. The fixtures are in provision/verify/plugin.py.
+"""
