@@ -243,24 +243,22 @@ class Cluster:
         sessions: Sessions,
         *,
         unreachable: UnreachableNodes | None = None,
-        patience: float = 1.0,
         more_sessions: Callable[[], Sessions] | None = None,
     ) -> ClusterView:
         """Return a view of the nodes for checks.
 
         Parameters:
             unreachable: remembers nodes that do not answer.
-            patience: the fraction of each machine's connection timeout to wait.
             more_sessions: opens additional sessions to busy nodes, see AgentNodes.
         """
-        targets = self.targets(patience=patience)
+        targets = self.targets()
         access = AgentNodes(targets, sessions, unreachable, more_sessions)
         return ClusterView(self.nodes, access, self.consul)
 
-    def targets(self, *, patience: float = 1.0) -> dict[str, Target]:
+    def targets(self) -> dict[str, Target]:
         """Return the connection settings of each machine by name."""
         return {
-            name: target(name, endpoint, self.store.known_hosts, patience=patience)
+            name: target(name, endpoint, self.store.known_hosts)
             for name, endpoint in self.endpoints.items()
         }
 
@@ -341,12 +339,8 @@ def new_secret() -> str:
     return base64.b64encode(secrets.token_bytes(32)).decode()
 
 
-def target(name: str, endpoint: Endpoint, known_hosts: Path, *, patience: float = 1.0) -> Target:
-    """Return the connection settings of a machine.
-
-    Parameters:
-        patience: the fraction of the machine's connection timeout to wait.
-    """
+def target(name: str, endpoint: Endpoint, known_hosts: Path) -> Target:
+    """Return the connection settings of a machine."""
     return Target(
         name=name,
         address=endpoint.address,
@@ -355,7 +349,7 @@ def target(name: str, endpoint: Endpoint, known_hosts: Path, *, patience: float 
         key_files=(str(endpoint.key_file),) if endpoint.key_file else (),
         known_hosts=str(known_hosts),
         jump_hosts=tuple(endpoint.jump_hosts),
-        connect_timeout=endpoint.connect_timeout * patience,
+        connect_timeout=endpoint.connect_timeout,
     )
 
 

@@ -243,7 +243,6 @@ def status(workspace: Path, name: str) -> Status:
         view = cluster.view(
             opened.enter_context(SessionPool()),
             unreachable=unreachable,
-            patience=0.5,
             more_sessions=lambda: opened.enter_context(SessionPool()),
         )
         if running:

@@ -11,6 +11,7 @@ import logging
 import shlex
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
@@ -169,8 +170,8 @@ class SshConnection:
 
         transport: Transport | None = None
         try:
-            transport = _transport(hop, sock, deadline)
-            transport.start_client(timeout=deadline.left)
+            transport = _transport(hop, sock)
+            _exchange_keys(transport, deadline, self._target.connect_timeout)
             known_hosts.check_host_key(hop, transport.get_remote_server_key(), self._target.name)
             # The server answers, so a slow one gets the full time for the login.
             transport.auth_timeout = self._target.connect_timeout
@@ -237,7 +238,7 @@ def load() -> None:
     import paramiko  # noqa: F401
 
 
-def _transport(hop: Hop, sock: Any, deadline: Deadline) -> Transport:
+def _transport(hop: Hop, sock: Any) -> Transport:
     from paramiko import Transport
 
     transport = Transport(sock)
@@ -249,8 +250,23 @@ def _transport(hop: Hop, sock: Any, deadline: Deadline) -> Transport:
     options.key_types = known_hosts.preferred_types(
         known_hosts.pinned_keys(hop), list(options.key_types)
     )
-    transport.banner_timeout = transport.handshake_timeout = deadline.left
     return transport
+
+
+def _exchange_keys(transport: Transport, deadline: Deadline, extra_time: float) -> None:
+    """Exchange keys with a server. Raises SSHException, OSError or EOFError.
+
+    Parameters:
+        extra_time: seconds after the deadline for a server that is slow, but has answered.
+    """
+    transport.banner_timeout = deadline.left
+    transport.handshake_timeout = deadline.left + extra_time
+    ended = threading.Event()
+    transport.start_client(ended)
+    if not ended.wait(deadline.left) and not (transport.remote_version and ended.wait(extra_time)):
+        raise TimeoutError("the key exchange does not finish")
+    if not transport.is_active():
+        raise transport.get_exception() or EOFError("the server closed the connection")
 
 
 def _discard(transport: Transport | None, sock: Any) -> None:

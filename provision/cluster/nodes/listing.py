@@ -115,7 +115,7 @@ def overview(workspace: Path, name: str, hosts: Collection[str] = ()) -> list[No
     if hosts and not any(node.name in hosts for node in cluster.nodes):
         return []
     with SessionPool() as sessions:
-        return describe(cluster.view(sessions, patience=0.5))
+        return describe(cluster.view(sessions))
 
 
 def describe(view: ClusterView) -> list[NodeRecord]:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import dataclasses
 import shutil
 import socket
-from collections.abc import Callable
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -141,9 +144,48 @@ def test_a_silent_port_causes_a_timeout(pool: SessionPool, node: Any) -> None:
         assert "no SSH session within 0.5 s" in connection_error(pool, target)
 
 
-def test_a_server_with_another_protocol_is_reported(pool: SessionPool, node: Any) -> None:
-    import threading
+def test_a_slow_server_that_has_answered_gets_more_time(pool: SessionPool, node: Any) -> None:
+    with stalling_relay(node, seconds=6.5, timeout=6) as target:
+        assert pool.get(target).alive
 
+
+def test_a_server_that_stalls_after_its_answer_causes_a_timeout(
+    pool: SessionPool, node: Any
+) -> None:
+    with stalling_relay(node, seconds=60, timeout=0.5) as target:
+        assert "no SSH session within 0.5 s" in connection_error(pool, target)
+
+
+@contextmanager
+def stalling_relay(node: Any, *, seconds: float, timeout: float) -> Iterator[Target]:
+    """Yield a target whose server sends its version at once, and receives only after a while."""
+
+    def forward(source: socket.socket, destination: socket.socket, delay: float) -> None:
+        time.sleep(delay)
+        with suppress(OSError):
+            while data := source.recv(65536):
+                destination.sendall(data)
+
+    def serve() -> None:
+        with server.accept()[0] as client:
+            threading.Thread(target=forward, args=(sshd, client, 0), daemon=True).start()
+            forward(client, sshd, seconds)
+
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection((node.address, node.port)) as sshd,
+    ):
+        threading.Thread(target=serve, daemon=True).start()
+        yield dataclasses.replace(
+            node.target,
+            address="127.0.0.1",
+            port=server.getsockname()[1],
+            host_key_checking=False,
+            connect_timeout=timeout,
+        )
+
+
+def test_a_server_with_another_protocol_is_reported(pool: SessionPool, node: Any) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def answer() -> None:
