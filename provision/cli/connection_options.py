@@ -42,7 +42,7 @@ _CONNECTION = (
         help="File with the become password, or a script that prints it.",
     ),
     click.option(
-        "-T", "--timeout", type=float, metavar="SECONDS", help="Time limit for connecting."
+        "-T", "--timeout", type=float, metavar="SECONDS", help="Time limit for each login step."
     ),
     click.option(
         "--ssh-common-args", metavar="ARGS", help="Arguments for ssh, such as -o ProxyJump=HOST."

@@ -65,7 +65,7 @@ class Endpoint:
         port: SSH port at this address.
         cluster_address: address that other nodes use for this machine.
         host_keys: public keys as ``type base64``, read when the machine was created.
-        connect_timeout: seconds to wait for a login; emulated machines need more.
+        connect_timeout: seconds to wait for each step of a login; emulated machines need more.
         published: maps a port of the machine to the port at ``address`` that forwards to it.
             Empty if the controller can reach the machine's own ports.
     """

@@ -55,6 +55,10 @@ class Deadline:
     def over(self) -> bool:
         return time.monotonic() >= self._end
 
+    def extend(self, seconds: float) -> None:
+        """Postpone the deadline."""
+        self._end += seconds
+
     def turn(self) -> contextlib.AbstractContextManager[None]:
         """Wait until fewer than ``MAX_HANDSHAKES`` handshakes are running."""
         return self._waiting(_all)
@@ -80,5 +84,5 @@ class Deadline:
     def _waiting(self, turns: threading.BoundedSemaphore) -> Iterator[None]:
         began = time.monotonic()
         with turns:
-            self._end += time.monotonic() - began
+            self.extend(time.monotonic() - began)
             yield

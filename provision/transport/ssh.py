@@ -98,10 +98,9 @@ class SshConnection:
         self._target = target
         hops = hops or route(target)
         self._transports: list[Transport] = []
-        deadline = Deadline(target.connect_timeout)
         try:
             for hop in hops:
-                self._transports.append(self._connect(hop, deadline))
+                self._transports.append(self._connect(hop, Deadline(target.connect_timeout)))
         except BaseException:
             self.close()
             raise
@@ -263,8 +262,12 @@ def _exchange_keys(transport: Transport, deadline: Deadline, extra_time: float) 
     transport.handshake_timeout = deadline.left + extra_time
     ended = threading.Event()
     transport.start_client(ended)
-    if not ended.wait(deadline.left) and not (transport.remote_version and ended.wait(extra_time)):
-        raise TimeoutError("the key exchange does not finish")
+    if not ended.wait(deadline.left):
+        if not transport.remote_version:
+            raise TimeoutError("the server does not answer")
+        deadline.extend(extra_time)
+        if not ended.wait(deadline.left):
+            raise TimeoutError("the server answers, but does not finish the key exchange")
     if not transport.is_active():
         raise transport.get_exception() or EOFError("the server closed the connection")
 

@@ -34,6 +34,9 @@ EXTRA_SESSION_AFTER = 2.0
 SLOW_NODE_FACTOR = 5
 """A node that was slow to connect gets this many times as long to answer, and to connect again."""
 
+MAX_ALLOWANCE = 60.0
+"""The limit of that time in seconds, because a hostile node could delay its login on purpose."""
+
 
 class UnreachableNodes:
     """Remember which nodes cannot be reached, so that only the first request waits for them.
@@ -76,7 +79,8 @@ class NodeSessions:
         self._open_more = open_more
         self._idle = [first]
         self._changed = threading.Condition()
-        self._last_progress: float | None = None  # None until there is a connection
+        self._has_connected = False
+        self._last_progress = 0.0
         self._allowance = 0.0  # seconds that the node may need because it is slow
 
     @contextmanager
@@ -85,7 +89,7 @@ class NodeSessions:
         with self._changed:
             while not self._idle:
                 delay = max(EXTRA_SESSION_AFTER, self._allowance)
-                if self._last_progress is None:
+                if not self._has_connected:
                     self._changed.wait()
                 elif (remaining := self._last_progress + delay - time.monotonic()) > 0:
                     self._changed.wait(remaining)
@@ -107,9 +111,11 @@ class NodeSessions:
         timeout = max(target.connect_timeout, self._allowance)
         session = sessions.get(replace(target, connect_timeout=timeout), Become())
         with self._changed:
-            if self._last_progress is None:
+            if not self._has_connected:
+                self._has_connected = True
                 self._last_progress = time.monotonic()
-                self._allowance = SLOW_NODE_FACTOR * (self._last_progress - began)
+                login_time = self._last_progress - began
+                self._allowance = min(SLOW_NODE_FACTOR * login_time, MAX_ALLOWANCE)
                 self._changed.notify_all()
         return session
 

@@ -1,4 +1,4 @@
 """Report the checks as pytest-testinfra tests.
 
-Each file is one area of `provision verify`. The fixtures are in provision/verify/plugin.py.
+Each test file is one area of `provision verify`. The fixtures are in provision/verify/plugin.py.
 """

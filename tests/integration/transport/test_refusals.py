@@ -152,8 +152,8 @@ def test_a_slow_server_that_has_answered_gets_more_time(pool: SessionPool, node:
 def test_a_server_that_stalls_after_its_answer_causes_a_timeout(
     pool: SessionPool, node: Any
 ) -> None:
-    with stalling_relay(node, seconds=60, timeout=0.5) as target:
-        assert "no SSH session within 0.5 s" in connection_error(pool, target)
+    with stalling_relay(node, seconds=60, timeout=4) as target:
+        assert "does not finish the key exchange" in connection_error(pool, target)
 
 
 @contextmanager

@@ -201,14 +201,20 @@ def test_tls_and_acls_can_stay_disabled(tmp_path: Path) -> None:
     assert chosen_stages(tmp_path, statuses(n1=0, n2=0, n3=0, n4=0), consul_secure=False) == [0]
 
 
-def chosen_stages(folder: Path, known: Mapping[str, Any], **settings: Any) -> Any:
+def test_check_mode_compares_only_the_final_stage(tmp_path: Path) -> None:
+    assert chosen_stages(tmp_path, statuses(n1=0, n2=0, n3=0, n4=0), check=True) == [3]
+
+
+def chosen_stages(
+    folder: Path, known: Mapping[str, Any], *, check: bool = False, **settings: Any
+) -> Any:
     """Return the stages that the role chooses, although an earlier play has chosen others."""
     tasks = """
     - set_fact: {consul_stages: [1, 2, 3]}
     - import_role: {name: consul, tasks_from: choose_stages.yml}
     - debug: {msg: "{{ consul_stages }}"}
     """
-    (stages,) = run_tasks(folder, dedent(tasks), known, settings, check=False).messages("n1")
+    (stages,) = run_tasks(folder, dedent(tasks), known, settings, check=check).messages("n1")
     return stages
 
 

@@ -13,7 +13,7 @@ from provision.errors import Unreachable
 from provision.transport.session import Reply, Request
 from provision.transport.target import Target
 from provision.verify.checks.base import CONNECTION_REFUSED, TIMED_OUT, Answer, HttpRequest
-from provision.verify.nodes import SLOW_NODE_FACTOR, AgentNodes, UnreachableNodes
+from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 
 class FailingSessions:
@@ -100,15 +100,18 @@ def test_a_slow_node_gets_more_time_before_and_for_another_session(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """More sessions would overload it, and their timeouts would make it look unreachable."""
+    monkeypatch.setattr("provision.verify.nodes.MAX_ALLOWANCE", 0.8)
     monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
-    login_time = 0.2
+    failures = [Unreachable("no SSH session")]
     answered = threading.Event()
     waited: list[float] = []
     timeouts: list[float] = []
 
     class SlowSessions(FakeSessions):
         def get(self, target: Target, become: Any = None) -> Any:
-            time.sleep(login_time)
+            if failures:
+                raise failures.pop()
+            time.sleep(0.2)
             return self
 
         def call(self, request: Request) -> Reply:
@@ -124,12 +127,14 @@ def test_a_slow_node_gets_more_time_before_and_for_another_session(
 
     slow: Any = SlowSessions({"rc": 0})
     extra: Any = ExtraSessions({"rc": 0})
-    nodes = AgentNodes({"n1": Target("n1", connect_timeout=0.1)}, slow, more_sessions=lambda: extra)
+    targets = {"n1": Target("n1", connect_timeout=0.1)}
+    nodes = AgentNodes(targets, slow, UnreachableNodes(retry=0), more_sessions=lambda: extra)
+    assert nodes.run("n1", "true").rc == 255  # a slow node's first login often fails
     began = time.monotonic()
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda command: nodes.run("n1", command), ["first", "second"]))
-    assert waited[0] >= SLOW_NODE_FACTOR * login_time
-    assert timeouts[0] >= SLOW_NODE_FACTOR * login_time
+    assert waited[0] >= 0.8
+    assert timeouts == [0.8]
 
 
 @pytest.mark.parametrize("method", ["GET", "PUT"])

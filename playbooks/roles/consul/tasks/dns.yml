@@ -8,7 +8,7 @@
 
 - name: Separate the name servers from the other settings
   ansible.builtin.set_fact:
-    consul_resolvers: "{{ consul_resolv_lines | select('match', 'nameserver ') | map('split') | map(attribute=1) | list }}"
+    consul_resolvers: "{{ consul_resolv_lines | select('match', 'nameserver +[^ ]') | map('split') | map(attribute=1) | list }}"
     consul_resolv_others: "{{ consul_resolv_lines | reject('match', 'nameserver ') | list }}"
   vars:
     consul_resolv_lines: "{{ (consul_resolv.content | b64decode).splitlines() }}"
