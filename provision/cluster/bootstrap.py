@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +23,7 @@ from provision.errors import MachineError, ProvisionError, Unreachable, UsageErr
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.runner.events import Event, RunFinished, Subscriber, TaskStarted
 from provision.terminal import quantity
+from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
@@ -220,7 +220,7 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
     if work.is_new:
         # The first servers are voters from the start, so there is no need to wait for autopilot.
         checks = [check for check in checks if check is not consul.autopilot]
-    with ThreadPoolExecutor(len(checks), thread_name_prefix="check") as pool:
+    with ThreadPool(len(checks), thread_name_prefix="check") as pool:
         results = [pool.submit(check.settle, view, SETTLE_TIMEOUT) for check in checks]
         try:
             for check, result in zip(checks, results, strict=True):

@@ -6,7 +6,6 @@ import re
 import shlex
 import subprocess
 from collections.abc import Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,6 +15,7 @@ from provision.errors import DataError, MachineError, UsageError
 from provision.inventory import load_inventory
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
+from provision.threads import ThreadPool
 from provision.transport.route import DEFAULT_KEYS
 from provision.verify.checks.base import ClusterView, Finding, Node
 
@@ -61,7 +61,7 @@ def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
         MachineError: OpenSSH cannot log in to a server.
         InventoryError: the inventory is not valid.
     """
-    with ThreadPoolExecutor(max_workers=16) as pool:
+    with ThreadPool(max_workers=16) as pool:
         servers = [server for group in pool.map(_read_text, texts) for server in group]
     names = [name for name, _ in servers]
     if repeated := {name for name in names if names.count(name) > 1}:

@@ -6,7 +6,6 @@ import json
 import math
 import re
 from collections.abc import Collection, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -17,6 +16,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
 from provision.terminal import clean, quantity
+from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, consul_api, engine_api, services, swarm
 from provision.verify.checks import tls as tls_checks
@@ -246,7 +246,7 @@ def status(workspace: Path, name: str) -> Status:
             more_sessions=lambda: opened.enter_context(SessionPool()),
         )
         if running:
-            pool = opened.enter_context(ThreadPoolExecutor(CHECKS_AT_ONCE))
+            pool = opened.enter_context(ThreadPool(CHECKS_AT_ONCE))
             all_checks = (
                 *tls_checks.CHECKS,
                 *consul.checks(view.consul),
@@ -274,7 +274,7 @@ def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]
     """Ask the Docker Engines and Consul agents of running nodes, and return the complete rows."""
     nodes = {node.name: node for node in view.nodes}
     running = [row.name in nodes and row.state == "running" for row in rows]
-    with ThreadPoolExecutor(CHECKS_AT_ONCE) as pool:
+    with ThreadPool(CHECKS_AT_ONCE) as pool:
         return list(
             pool.map(
                 lambda row, runs: _ask_node(view, nodes[row.name], row) if runs else row,

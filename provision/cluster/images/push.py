@@ -18,6 +18,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
+from provision.threads import ThreadPool
 
 LineProgress = Callable[[str, str], None]
 """Shows a line of progress. It takes a node's name (or "") and the line, and is thread-safe."""
@@ -66,7 +67,7 @@ def nodes_without(cluster: Cluster, image: str) -> list[str]:
             return find_image(engine_of(cluster, node), image) is None
         return False
 
-    with ThreadPoolExecutor(max(1, min(len(cluster.endpoints), 16))) as pool:
+    with ThreadPool(max(1, min(len(cluster.endpoints), 16))) as pool:
         lacking = list(pool.map(lacks, cluster.endpoints))
     return [node for node, lacks_it in zip(cluster.endpoints, lacking, strict=True) if lacks_it]
 
@@ -88,7 +89,7 @@ def push(
     Raises:
         ProvisionError: the images could not be read. The nodes are unchanged.
     """
-    with ThreadPoolExecutor(len(nodes)) as pool:
+    with ThreadPool(len(nodes)) as pool:
         states = list(pool.map(lambda node: _find_engine(cluster, source, node, force), nodes))
     results = [state for state in states if isinstance(state, Pushed)]
     lacking = [state for state in states if not isinstance(state, Pushed)]

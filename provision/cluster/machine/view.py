@@ -7,7 +7,6 @@ import os
 import re
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -20,6 +19,7 @@ from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.errors import ProvisionError, UsageError, did_you_mean
 from provision.located import plain_yaml
 from provision.machines.driver import MachineState
+from provision.threads import ThreadPool
 
 FILTERS = ("driver", "state", "name", "label", "cluster")
 
@@ -78,7 +78,7 @@ def rows(machines: Sequence[ClusterMachine], *, timeout: float) -> list[Row]:
     if not machines:
         return []
     clusters = {machine.cluster.name: machine.cluster for machine in machines}
-    with ThreadPoolExecutor(min(len(machines), 16)) as pool:
+    with ThreadPool(min(len(machines), 16)) as pool:
         states = dict(pool.map(_states, clusters.values()))
         return list(
             pool.map(lambda machine: _row(machine, states[machine.cluster.name], timeout), machines)

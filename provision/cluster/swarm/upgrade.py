@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -20,6 +19,7 @@ from provision.cluster.swarm import backup
 from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.restart import member_of_node, out_of_service
 from provision.errors import MachineError, ProvisionError, UsageError
+from provision.threads import ThreadPool
 from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
 
@@ -70,7 +70,7 @@ def plan(work: SwarmOperation) -> list[Step]:
         changes = package_changes(work, node)
         return Step(node, role, entry.engine, changes, UPGRADE_LABEL in entry.labels)
 
-    with ThreadPoolExecutor(min(len(entries), 16)) as pool:
+    with ThreadPool(min(len(entries), 16)) as pool:
         steps = list(pool.map(step, work.view.nodes))
     order = ("worker", "manager", "leader")
     return sorted(steps, key=lambda step: (not step.is_started, order.index(step.role)))

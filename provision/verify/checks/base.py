@@ -11,11 +11,11 @@ import shlex
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Protocol, Self
 
 from provision.terminal import clean
+from provision.threads import ThreadPool
 from provision.verify.consul_tokens import ConsulTokens
 
 UNREACHABLE = 255
@@ -295,7 +295,7 @@ class ClusterView:
 
         if not nodes:
             return []
-        with ThreadPoolExecutor(min(len(nodes), 16)) as pool:
+        with ThreadPool(min(len(nodes), 16)) as pool:
             findings = list(pool.map(findings_of, nodes))
         reporters: dict[Finding, list[str]] = {}
         for node, reported in zip(nodes, findings, strict=True):
