@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from threading import Lock
 
@@ -12,6 +11,7 @@ from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
 from provision.machines.driver import MachineSpec, Progress
 from provision.machines.proxies import download_proxies, is_on_loopback
+from provision.threads import ThreadPool
 
 
 def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> None:
@@ -105,15 +105,13 @@ def on_each_machine(names: Sequence[str], act: Callable[[str], None]) -> dict[st
         except ProvisionError as error:
             failures[name] = error
 
-    pool = ThreadPoolExecutor(max_workers=max(1, min(len(names), 8)))
     try:
-        list(pool.map(attempt, names))
+        with ThreadPool(max(1, min(len(names), 8))) as pool:
+            list(pool.map(attempt, names))
     except KeyboardInterrupt:
-        pool.shutdown(wait=False, cancel_futures=True)
         unfinished = ", ".join(name for name in names if name not in finished)
         completed = ", ".join(finished) or "no machine"
         raise KeyboardInterrupt(f"finished: {completed}; not finished: {unfinished}") from None
-    pool.shutdown()
     return failures
 
 

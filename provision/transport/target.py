@@ -98,9 +98,9 @@ class Target:
         python: the interpreter on the node.
         directory: the working directory of a local agent.
         plugin: the connection plugin, if ``connection`` names one.
-        connect_timeout: seconds until the server has to answer. A server that answers gets as much
-            time again for the key exchange, and for the authentication. Targets that differ only in
-            this share a connection.
+        connect_timeout: seconds to wait for each step of a login: the server's first answer, the
+            key exchange, and the authentication. Targets that differ only in this share a
+            connection.
     """
 
     name: str

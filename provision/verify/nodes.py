@@ -32,10 +32,10 @@ EXTRA_SESSION_AFTER = 2.0
 """Seconds without progress after which another session is opened to a node."""
 
 SLOW_NODE_FACTOR = 5
-"""A node that was slow to connect gets this many times as long to answer, and to connect again."""
+"""The duration of a node's first login, multiplied by this factor, is the node's grace period."""
 
-MAX_ALLOWANCE = 60.0
-"""The limit of that time in seconds, because a hostile node could delay its login on purpose."""
+MAX_GRACE_PERIOD = 60.0
+"""The longest grace period in seconds, because a hostile node could delay its login on purpose."""
 
 
 class UnreachableNodes:
@@ -81,14 +81,14 @@ class NodeSessions:
         self._changed = threading.Condition()
         self._has_connected = False
         self._last_progress = 0.0
-        self._allowance = 0.0  # seconds that the node may need because it is slow
+        self._grace_period = 0.0  # the minimum delay and login timeout of further sessions
 
     @contextmanager
     def borrowed(self) -> Iterator[Sessions]:
         """Yield sessions, and prevent other threads from using them for this node."""
         with self._changed:
             while not self._idle:
-                delay = max(EXTRA_SESSION_AFTER, self._allowance)
+                delay = max(EXTRA_SESSION_AFTER, self._grace_period)
                 if not self._has_connected:
                     self._changed.wait()
                 elif (remaining := self._last_progress + delay - time.monotonic()) > 0:
@@ -106,16 +106,16 @@ class NodeSessions:
                 self._changed.notify()
 
     def connect(self, sessions: Sessions, target: Target) -> Session:
-        """Return the session to the node, and allow further ones. Raises Unreachable."""
+        """Return a session to the node, and time the first login. Raises Unreachable."""
         began = time.monotonic()
-        timeout = max(target.connect_timeout, self._allowance)
+        timeout = max(target.connect_timeout, self._grace_period)
         session = sessions.get(replace(target, connect_timeout=timeout), Become())
         with self._changed:
             if not self._has_connected:
                 self._has_connected = True
                 self._last_progress = time.monotonic()
                 login_time = self._last_progress - began
-                self._allowance = min(SLOW_NODE_FACTOR * login_time, MAX_ALLOWANCE)
+                self._grace_period = min(SLOW_NODE_FACTOR * login_time, MAX_GRACE_PERIOD)
                 self._changed.notify_all()
         return session
 

@@ -96,11 +96,11 @@ def test_a_busy_session_does_not_hold_up_other_questions() -> None:
     assert slow[0].stdout == "slow"
 
 
-def test_a_slow_node_gets_more_time_before_and_for_another_session(
+def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """More sessions would overload it, and their timeouts would make it look unreachable."""
-    monkeypatch.setattr("provision.verify.nodes.MAX_ALLOWANCE", 0.8)
+    monkeypatch.setattr("provision.verify.nodes.MAX_GRACE_PERIOD", 0.8)
     monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
     failures = [Unreachable("no SSH session")]
     answered = threading.Event()
