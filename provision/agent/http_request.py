@@ -10,21 +10,21 @@ from provision.agent.task import ModuleFailed
 
 
 class HttpError(Exception):
-    """There was no response, because of DNS, the connection, TLS or a timeout."""
+    """No response arrived because of a timeout or a DNS, connection or TLS error."""
 
 
 class Request(NamedTuple):
     """A request.
 
     Parameters:
-        redirects: all, none, or safe (only for GET and HEAD).
-        timeout: seconds to connect and for each read.
+        redirects: which redirects to follow: all, none, or safe (only for GET and HEAD).
+        timeout: seconds to wait for the connection and for each read.
         basic_at_once: send credentials without waiting for the server to ask.
         ca_path, client_cert, client_key: PEM files.
         unix_socket: a socket to connect to instead of the URL's host.
-        ciphers: names as in OpenSSL.
+        ciphers: the OpenSSL names of the TLS ciphers to allow.
         decompress: unpack a gzip response.
-        unredirected: names of headers that only the first server gets.
+        unredirected: names of headers that are not sent again after a redirect.
     """
 
     url: str
@@ -103,7 +103,7 @@ PARAMS = (
 
 
 def from_args(args: Mapping[str, Any], **more: Any) -> Request:
-    """Create a request from the arguments in ``PARAMS`` and the url.
+    """Create a request from the ``url`` argument and the arguments in ``PARAMS``.
 
     Raises:
         ModuleFailed: an argument is not supported.

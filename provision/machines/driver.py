@@ -39,7 +39,7 @@ class MachineSpec:
         memory: MiB.
         disk: GiB; None for the driver's default.
         image: image or box, depending on the driver; None for the driver's default.
-        options: options of the driver for this machine, such as a server's address.
+        options: driver options for this machine, such as a server's address.
     """
 
     name: str
@@ -98,8 +98,8 @@ class Endpoint:
     def at(self, port: int) -> tuple[str, int]:
         """Return the address and port at which the controller reaches a port of the machine.
 
-        If an endpoint is on the loopback interface and has no published ports, it is Vagrant's
-        forwarded SSH port. Other ports are then available at the cluster address.
+        An endpoint on the loopback interface without published ports is Vagrant's forwarded SSH
+        port. The machine's other ports are then available at the cluster address.
         """
         if self.published:
             return self.address, self.published.get(port, port)
@@ -144,9 +144,10 @@ class ClusterSpec:
 
 
 Progress = Callable[[str, str], None]
-"""Called with a machine's name, or "" for the cluster, and one short line, from any thread.
+"""Report progress, given a machine's name ("" for the whole cluster) and one short line.
 
-Lines that start with ``warning: `` or ``note: `` stay visible; others only show the progress.
+Any thread may call this function. Lines that start with ``warning: `` or ``note: `` stay visible;
+other lines appear only as progress updates.
 """
 
 
@@ -175,7 +176,7 @@ class Driver(Protocol):
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
-        """Create what machines share, such as the image and the network.
+        """Create the resources that machines share, such as the image and the network.
 
         Raises:
             UsageError: not enough memory, an overlapping subnet, or a name that is in use.

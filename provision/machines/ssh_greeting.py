@@ -26,8 +26,8 @@ def ssh_problem(
         retry_for: seconds during which to retry.
         greeting_timeout: seconds to wait for the greeting after the connection is established.
     """
-    end = time.monotonic() + retry_for
-    while (problem := _try_once(address, port, greeting_timeout)) and time.monotonic() <= end:
+    deadline = time.monotonic() + retry_for
+    while (problem := _try_once(address, port, greeting_timeout)) and time.monotonic() <= deadline:
         time.sleep(0.1)
     return problem
 

@@ -11,7 +11,7 @@ from provision.errors import DataError, PlaybookError
 
 @dataclass(eq=False)
 class PlaybookErrors(PlaybookError):
-    """The first error of a load, and the ``others``."""
+    """The first error found while loading a playbook. ``others`` holds the remaining errors."""
 
     others: tuple[PlaybookError, ...] = field(default=(), kw_only=True)
 
@@ -31,8 +31,8 @@ class ErrorCollector:
     """Collect errors while loading continues.
 
     Parameters:
-        deferred: receives errors that matter only if a host reaches their task, which then fails.
-            If it is None, they count as errors of the playbook.
+        deferred: receives errors that fail a task only when a host reaches that task. If
+            ``deferred`` is None, these errors count as errors in the playbook itself.
     """
 
     def __init__(self, deferred: list[PlaybookError] | None = None) -> None:
@@ -56,7 +56,7 @@ class ErrorCollector:
 
     @contextmanager
     def collect(self) -> Iterator[None]:
-        """Add an error that the ``with`` block raises, and continue after the block."""
+        """Record any error that the ``with`` block raises, and continue after the block."""
         try:
             yield
         except DataError as error:
@@ -70,7 +70,7 @@ class ErrorCollector:
             keyword_errors: also receives the error, for a task that would not fail otherwise.
 
         Raises:
-            PlaybookError: errors are not deferred in this load.
+            PlaybookError: the block raised an error, and ``deferred`` is None.
         """
         try:
             yield

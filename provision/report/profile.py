@@ -1,8 +1,8 @@
-"""Measure how long tasks, hosts and plays took. Show it as a table, a timeline or a trace.
+"""Measure how long tasks, hosts and plays took, and show a table, a timeline or a trace.
 
-The time of a task on a host ends when the runner has handled the result. The runner sends several
-tasks ahead without waiting. The first of them then includes the round trip, and the others take
-almost no time. The time that the node itself needed is therefore shown as well.
+A task's time on a host ends when the runner has handled the result. Because the runner sends
+several tasks without waiting for results, the first task's time includes the round trip, and the
+others appear to take almost none. The profile therefore also shows the time spent on the node.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _HEAD = f"{'seconds':>9}  {'share':>5}"
 
 
 class Profile:
-    """Measures a run and prints a table at its end.
+    """Measure a run, and print a table when it ends.
 
     Parameters:
         write_line: prints a line of the table.
@@ -81,7 +81,7 @@ class Profile:
             self._play = event.path
 
     def close(self) -> None:
-        """Print the table and write the file. Raises ProvisionError."""
+        """Print the table and write the file. Raises ProvisionError if writing fails."""
         for line in self.table():
             self._write_line(line)
         if self._path is None:
@@ -104,10 +104,10 @@ class Profile:
             first, last = plays.get(span.play, (span.start, 0.0))
             plays[span.play] = (min(first, span.start), max(last, span.start + span.duration))
         lines = ["", f"{_HEAD}  {'on node':>7}  longest tasks (time of the slowest host)"]
-        ranked = sorted(slowest.items(), key=lambda entry: entry[1], reverse=True)
+        ranked_tasks = sorted(slowest.items(), key=lambda entry: entry[1], reverse=True)
         lines += [
             self._line(duration, task, on_node)
-            for (_, task), (duration, on_node) in ranked[:MAX_TABLE_ROWS]
+            for (_, task), (duration, on_node) in ranked_tasks[:MAX_TABLE_ROWS]
         ]
         lines.append(f"{_HEAD}  {'on node':>7}  hosts (they waited for the rest of the run)")
         lines += [
@@ -116,8 +116,8 @@ class Profile:
         ]
         lines.append(f"{_HEAD}  {'':>7}  plays")
         lines += [self._line(last - first, play) for play, (first, last) in plays.items()]
-        busy = sum(last - first for first, last in plays.values())
-        lines.append(self._line(max(0.0, self.ended - busy), "between and after plays"))
+        play_seconds = sum(last - first for first, last in plays.values())
+        lines.append(self._line(max(0.0, self.ended - play_seconds), "between and after plays"))
         return lines
 
     def _line(self, seconds: float, name: str, on_node: float | None = None) -> str:
@@ -135,7 +135,7 @@ class Profile:
             {"ph": "M", "name": "thread_name", "pid": 1, "tid": number, "args": {"name": host}}
             for host, number in threads.items()
         ]
-        work = [
+        task_events = [
             {
                 "ph": "X",
                 "name": span.task,
@@ -148,17 +148,17 @@ class Profile:
             }
             for span in self.spans
         ]
-        return {"displayTimeUnit": "ms", "traceEvents": [*names, *work]}
+        return {"displayTimeUnit": "ms", "traceEvents": [*names, *task_events]}
 
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """A task on a host.
+    """The timing of one task on one host.
 
     Parameters:
         start: seconds since the run began.
-        on_node: the seconds that the agent on the node measured. The rest of the duration is the
-            network, waiting, and the runner.
+        on_node: the seconds that the agent on the node measured. The rest of the duration is spent
+            on the network, in the runner, or waiting.
     """
 
     play: str
@@ -171,7 +171,7 @@ class Span:
 
 
 ROW_HEIGHT, LABEL_WIDTH = 28, 160
-"""Pixels in the timeline."""
+"""The timeline's row height and label width in pixels."""
 COLORS = {
     "ok": "#4c9f70",
     "changed": "#d9a441",
@@ -198,9 +198,9 @@ def timeline_page(spans: Sequence[Span], seconds: float) -> str:
         for row, host in enumerate(hosts)
     ]
     for tenth in range(0, 11, 2):
-        at = f"calc({LABEL_WIDTH}px + (100% - {LABEL_WIDTH}px) * {tenth / 10 * 0.97})"
+        x = f"calc({LABEL_WIDTH}px + (100% - {LABEL_WIDTH}px) * {tenth / 10 * 0.97})"
         parts.append(
-            f'<text style="transform:translateX({at})" y="16">{seconds * tenth / 10:.2f} s</text>'
+            f'<text style="transform:translateX({x})" y="16">{seconds * tenth / 10:.2f} s</text>'
         )
     total = seconds or 1.0
     bars = [

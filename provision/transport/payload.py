@@ -36,7 +36,7 @@ class Payload:
     """The code that is sent to nodes.
 
     Parameters:
-        files: path in the payload -> content.
+        files: maps each path in the payload to the file's content.
         name: the hash of the files, which is also the name of the cache directory.
         checksum: the result of ``loader.checksum`` for the unpacked files.
     """
@@ -48,34 +48,34 @@ class Payload:
     @classmethod
     def of(cls, files: dict[str, bytes]) -> Payload:
         """Create a payload from files."""
-        ordered = {name: files[name] for name in sorted(files)}
-        digest, value = hashlib.sha256(), 0
-        for name, content in ordered.items():
+        sorted_files = {name: files[name] for name in sorted(files)}
+        digest, crc = hashlib.sha256(), 0
+        for name, content in sorted_files.items():
             digest.update(b"%s %d\0" % (name.encode(), len(content)) + content)
             if name.endswith(".py"):
-                value = zlib.crc32(name.encode() + b"\0" + content, value)
-        return cls(ordered, digest.hexdigest()[:HASH_LENGTH], f"{value:08x}")
+                crc = zlib.crc32(name.encode() + b"\0" + content, crc)
+        return cls(sorted_files, digest.hexdigest()[:HASH_LENGTH], f"{crc:08x}")
 
     def command(self, python: str) -> list[str]:
-        """Return the command for this interpreter, without site-packages and PYTHON* variables."""
+        """Return the command that starts the agent without site-packages or PYTHON* variables."""
         return [python, "-S", "-E", "-X", "utf8", "-c", _boot(), self.name, self.checksum]
 
     def zipped(self) -> bytes:
         """Return the zip for nodes that lack the code. The zip is reproducible."""
         import zipfile
 
-        out = io.BytesIO()
-        with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+        buffer = io.BytesIO()
+        with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
             for name, content in self.files.items():
                 entry = zipfile.ZipInfo(name, ZIP_TIMESTAMP)
                 entry.external_attr = 0o600 << 16
                 entry.compress_type = zipfile.ZIP_DEFLATED
                 archive.writestr(entry, content)
-        return out.getvalue()
+        return buffer.getvalue()
 
 
 def payload() -> Payload:
-    """Return the agent of this checkout or wheel. It is read once."""
+    """Return the agent's code from this checkout or wheel. The files are read only once."""
     with _reading:
         return _read()
 
@@ -84,13 +84,13 @@ def payload() -> Payload:
 def _read() -> Payload:
     root = str(Path(provision.agent.__file__).parent)
     contents = {"provision/__init__.py": b""}
-    # pathlib would take three times as long, and all hosts wait for this.
+    # pathlib would take three times as long, and every host waits for the payload.
     for folder, _, files in os.walk(root):
-        below = "provision/agent" + folder[len(root) :]
+        payload_folder = "provision/agent" + folder[len(root) :]
         for name in files:
             if name.endswith(".py"):
                 with open(f"{folder}/{name}", "rb", buffering=0) as file:  # noqa: PTH123
-                    contents[f"{below}/{name}"] = file.read()
+                    contents[f"{payload_folder}/{name}"] = file.read()
     return Payload.of(contents)
 
 

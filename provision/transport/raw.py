@@ -1,7 +1,7 @@
 """Run shell commands without the agent, for nodes that have no Python yet.
 
-Fabric runs them over SSH, and Invoke on this machine. Both have the same method ``run``, which can
-also answer sudo's prompt.
+Fabric runs the commands over SSH, and Invoke runs them on this machine. Both have the same ``run``
+method, which can also answer sudo's password prompt.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from provision.transport.target import Become, Target
 OUTPUT_LIMIT = 8 * 1024 * 1024
 """The maximum output in characters. Invoke copies the whole output whenever more arrives."""
 TIMEOUT_GRACE = 30.0
-"""Seconds after the timeout before the connection is closed."""
+"""Extra seconds to wait after a command's timeout before closing the connection."""
 
 
 def run_raw(
@@ -28,10 +28,10 @@ def run_raw(
     become: Become | None,
     timeout: float | None,
 ) -> tuple[int, str, str]:
-    """Return exit status, stdout and stderr.
+    """Run a shell command, and return its exit status, stdout and stderr.
 
     Raises:
-        TaskFailed: it timed out, its output was too long, or sudo refused.
+        TaskFailed: the command timed out, its output was too long, or sudo refused.
         Unreachable: the connection broke.
     """
     import shlex
@@ -66,7 +66,7 @@ def run_raw(
                 )
             )
     runner: Any = connection.runner()
-    # Invoke's own timeout only begins after the node has confirmed the start.
+    # Invoke's own timeout begins only after the node confirms that the command has started.
     deadline = (
         limited(timeout + TIMEOUT_GRACE, connection.close) if timeout else contextlib.nullcontext()
     )

@@ -61,12 +61,12 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         "User": args["user"],
         "Env": _environment(task),
     }
-    given = {key: value for key, value in body.items() if value is not None}
-    identity = engine.post(f"/containers/{segment(args['container'])}/exec", given)["Id"]
+    exec_config = {key: value for key, value in body.items() if value is not None}
+    exec_id = engine.post(f"/containers/{segment(args['container'])}/exec", exec_config)["Id"]
     start = {"Detach": args["detach"], "Tty": args["tty"]}
     if args["detach"]:
-        engine.post(f"/exec/{identity}/start", start)
-        return {"changed": True, "exec_id": identity}
+        engine.post(f"/exec/{exec_id}/start", start)
+        return {"changed": True, "exec_id": exec_id}
     stdin = None
     if args["stdin"] is not None:
         text = args["stdin"]
@@ -74,9 +74,9 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         stdin = (text + newline).encode("utf-8", "surrogateescape")
     # The program may be silent for a long time, so there is no timeout.
     out, err = attached(
-        engine.waiting(), f"/exec/{identity}/start", start, args["tty"], stdin, task.emit
+        engine.waiting(), f"/exec/{exec_id}/start", start, args["tty"], stdin, task.emit
     )
-    status = engine.get(f"/exec/{identity}/json")["ExitCode"]
+    status = engine.get(f"/exec/{exec_id}/json")["ExitCode"]
     return {"changed": True, "rc": status, "stdout": _text(task, out), "stderr": _text(task, err)}
 
 
@@ -98,8 +98,8 @@ def _environment(task: ModuleTask) -> Any:
             raise task.fail(
                 f"env: {name} is not text but {value!r}, which YAML may have changed: quote it"
             )
-    given = task.args["env"]
-    return None if given is None else [f"{name}={value}" for name, value in given.items()]
+    variables = task.args["env"]
+    return None if variables is None else [f"{name}={value}" for name, value in variables.items()]
 
 
 def _text(task: ModuleTask, data: bytes) -> str:

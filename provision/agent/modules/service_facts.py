@@ -22,8 +22,8 @@ _SCRIPT = re.compile(r"^ *\[ ([+-]) \] +(\S+)", re.MULTILINE)
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
-    booted = os.path.isdir("/run/systemd/system")  # not in most containers
-    services = _units(task) if booted else _init_scripts(task)
+    has_systemd = os.path.isdir("/run/systemd/system")  # Most containers do not run systemd.
+    services = _units(task) if has_systemd else _init_scripts(task)
     if not services:
         return {"changed": False, "skipped": True, "msg": "Failed to find any services."}
     return {"changed": False, "ansible_facts": {"services": services}}
@@ -40,12 +40,12 @@ def _init_scripts(task: ModuleTask) -> Dict[str, Dict[str, str]]:
 
 def _units(task: ModuleTask) -> Dict[str, Dict[str, str]]:
     manager = Systemd(task)
-    listing = ("--no-pager", "--no-legend", "--plain", "--all", "--type=service")
-    loaded = manager.control("list-units", *listing)
-    if loaded.rc != 0:
-        raise task.fail(f"systemctl list-units failed: {loaded.stderr.strip()}", rc=loaded.rc)
+    list_options = ("--no-pager", "--no-legend", "--plain", "--all", "--type=service")
+    units = manager.control("list-units", *list_options)
+    if units.rc != 0:
+        raise task.fail(f"systemctl list-units failed: {units.stderr.strip()}", rc=units.rc)
     services: Dict[str, Dict[str, str]] = {}
-    for line in loaded.stdout.splitlines():
+    for line in units.stdout.splitlines():
         words = line.split()
         if len(words) < 4 or not words[0].endswith(".service"):
             continue
@@ -59,7 +59,7 @@ def _units(task: ModuleTask) -> Dict[str, Dict[str, str]]:
             "status": "not-found" if load == "not-found" else "unknown",
             "source": "systemd",
         }
-    files = manager.control("list-unit-files", *listing[:2], "--type=service")
+    files = manager.control("list-unit-files", *list_options[:2], "--type=service")
     for line in files.stdout.splitlines():
         words = line.split()
         if len(words) < 2:

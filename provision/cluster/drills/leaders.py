@@ -15,7 +15,7 @@ from provision.verify.checks.base import ClusterView, NoAnswer, Node
 from provision.verify.checks.engine_api import engine_request
 
 FindLeader = Callable[[ClusterView, Node], Node | None]
-"""Returns the leader that a node follows, or None if it has none or does not answer."""
+"""Return the leader that a node follows, or None if the node has no leader or does not answer."""
 
 
 def consul_leader(view: ClusterView, source: Node) -> Node | None:
@@ -41,7 +41,7 @@ def node_state(view: ClusterView, manager: Node, node: Node) -> str:
 def new_leader(
     find_leader: FindLeader, view: ClusterView, sources: Sequence[Node], previous: Node
 ) -> Node | None:
-    """Return the new leader that all given nodes follow, or None as long as there is none."""
+    """Return the new leader that all given nodes follow, or None if there is none yet."""
     leaders = {find_leader(view, node) for node in sources}
     leader = leaders.pop() if len(leaders) == 1 else None
     return None if leader == previous else leader
@@ -51,7 +51,7 @@ def require_leader(find_leader: FindLeader, view: ClusterView, source: Node, nam
     """Return the leader that a node follows.
 
     Parameters:
-        name: ``Consul`` or ``the swarm``, for the message.
+        name: ``Consul`` or ``the swarm``, for the error message.
 
     Raises:
         MachineError: there is no leader.

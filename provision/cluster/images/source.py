@@ -30,7 +30,8 @@ class ImageSource:
     """Images in an archive or on an Engine.
 
     Parameters:
-        images: maps names or IDs to the result of ``content_of``. Empty if they are unknown.
+        images: maps names or IDs to the digest from ``content_of``. Empty if the archive does not
+            list its images.
         size: the approximate size in bytes.
         location: a description of the archive or Engine, for messages.
     """
@@ -63,8 +64,8 @@ class ImageSource:
         assert self.engine is not None
         try:
             for name in self.images:
-                # Without a digest, the image was never in a registry. The containerd image store
-                # always has digests.
+                # Without a digest, the image was never in a registry. A digest alone is not enough,
+                # because the containerd image store gives one to every image.
                 if not (find_image(self.engine, name) or {}).get("RepoDigests"):
                     return False
                 self.engine.get(f"/distribution/{name}/json")
@@ -89,14 +90,14 @@ def image_sources(cluster: Cluster, texts: Sequence[str]) -> list[ImageSource]:
     names = [text for text in texts if text not in files]
     if not names:
         return sources
-    engine, local, problem = local_engine(), {}, ""
+    engine, local_images, problem = local_engine(), {}, ""
     for name in names:
         try:
             image = find_image(engine, name)
         except ModuleFailed as failure:
             image, problem = None, failure.message
         if image is not None:
-            local[name] = image
+            local_images[name] = image
         elif source := source_on_managers(cluster, name):
             sources.append(source)
         else:
@@ -105,13 +106,13 @@ def image_sources(cluster: Cluster, texts: Sequence[str]) -> list[ImageSource]:
                 f"{engine.host} or on a manager of cluster '{cluster.name}'",
                 hint=problem or _hint(engine),
             )
-    if local:
-        sources.append(_engine_source(engine, local, f"the Docker Engine at {engine.host}"))
+    if local_images:
+        sources.append(_engine_source(engine, local_images, f"the Docker Engine at {engine.host}"))
     return sources
 
 
 def source_on_managers(cluster: Cluster, name: str) -> ImageSource | None:
-    """Return an image on a manager of the cluster, or None if no manager that answers has it.
+    """Find an image on the cluster's managers. Return None if no reachable manager has it.
 
     This ignores workers, because a compromised worker could send its own programs to other nodes.
     Managers are trusted, because they can already start any container on any node.
@@ -127,7 +128,7 @@ def source_on_managers(cluster: Cluster, name: str) -> ImageSource | None:
 
 
 def local_engine() -> Engine:
-    """Return the Engine that the command ``docker`` uses on this machine."""
+    """Return the Engine that the ``docker`` command uses on this machine."""
     address = EngineAddress.current(nodes=True)
     settings: dict[str, Any] = {"docker_host": address.url}
     if address.certificates:
@@ -142,13 +143,13 @@ def local_engine() -> Engine:
 def archive_source(path: Path) -> ImageSource:
     """Return the images in an archive. Raises TaskFailed if it is not an archive."""
     with engine_errors():
-        archived = images_in(str(path)) or []
-    images = {name: image.content for image in archived for name in image.names}
+        archived_images = images_in(str(path)) or []
+    images = {name: image.content for image in archived_images for name in image.names}
     return ImageSource(images, path.stat().st_size, str(path), path=path)
 
 
 def _engine_source(engine: Engine, images: Mapping[str, Any], location: str) -> ImageSource:
-    """Return images of an Engine, given their API objects by name or ID."""
+    """Return a source for images on an Engine. ``images`` maps names or IDs to API objects."""
     contents = {
         name if is_id(name) else full_name(name): content_of(image)
         for name, image in images.items()

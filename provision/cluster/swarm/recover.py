@@ -35,10 +35,10 @@ STEP_DOWN_TIMEOUT = 30.0
 
 @dataclass(frozen=True, slots=True)
 class Copy:
-    """A manager's copy of the state.
+    """A manager's copy of the swarm's state.
 
     Parameters:
-        last_write: the time of the last write to the log, in seconds since the epoch.
+        last_write: the time of the last write to the Raft log, in seconds since the epoch.
     """
 
     node: Node
@@ -113,7 +113,7 @@ def assess(work: SwarmOperation, node: Node | None = None) -> Loss:
     if len(swarms) > 1:
         managers = ", ".join(f"{copy.node.name} of {copy.identity.swarm}" for copy in copies)
         raise MachineError(f"the remaining managers belong to different swarms: {managers}")
-    newest = max(copies, key=lambda copy: copy.last_write)
+    kept_copy = max(copies, key=lambda copy: copy.last_write)
     if node is not None:
         copies_by_name = {copy.node.name: copy for copy in copies}
         if node.name not in copies_by_name:
@@ -121,8 +121,8 @@ def assess(work: SwarmOperation, node: Node | None = None) -> Loss:
                 f"{node.name} does not have the swarm's state",
                 hint=f"use one of: {', '.join(copies_by_name)}",
             )
-        newest = copies_by_name[node.name]
-    return Loss(newest, [copy for copy in copies if copy is not newest], lost)
+        kept_copy = copies_by_name[node.name]
+    return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost)
 
 
 def recover(work: SwarmOperation, loss: Loss) -> Path:
@@ -135,18 +135,18 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
     """
     node = loss.kept.node
     file = backup.new_file(work.cluster)
-    # Docker can keep running: without a quorum, only elections are written to the log.
+    # Docker can keep running: without a quorum, only elections are written to the Raft log.
     backup.save(work, file, node=node, running=True)
     work.progress(f"the previous state is saved in {file}")
     force_new_cluster(work, node)
     work.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
-    dropped = {copy.identity.node for copy in loss.dropped}
-    lost = {manager.name for manager, _ in loss.lost}
+    dropped_ids = {copy.identity.node for copy in loss.dropped}
+    lost_names = {manager.name for manager, _ in loss.lost}
 
     def is_discarded(member: Member) -> bool:
         if member.id == loss.kept.identity.node:
             return False
-        return member.role == "manager" or member.name in lost or member.id in dropped
+        return member.role == "manager" or member.name in lost_names or member.id in dropped_ids
 
     for copy in loss.dropped:
         leave(work, copy.node, loss.kept.identity.swarm)
@@ -208,14 +208,14 @@ def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
 def _manager_with_leader(work: SwarmOperation) -> Node | None:
     """Return a manager that is connected to a leader, or None.
 
-    A leader that has just lost its majority remains leader for a few seconds, so this waits for
-    it to step down.
+    A leader that has just lost its majority remains leader for a few seconds, so this function
+    waits for it to step down.
     """
     deadline = time.monotonic() + STEP_DOWN_TIMEOUT
     managers = work.view.managers
     while manager := next((node for node in managers if has_leader(work, node)), None):
-        working = sum(is_manager(work, node) for node in managers)
-        if working > len(managers) // 2 or time.monotonic() > deadline:
+        active_managers = sum(is_manager(work, node) for node in managers)
+        if active_managers > len(managers) // 2 or time.monotonic() > deadline:
             return manager
         time.sleep(1)
     return None
@@ -292,11 +292,11 @@ def remove_members(
     Parameters:
         is_removed: returns whether to remove a node.
     """
-    removed = [member for member in members(work.view, manager) if is_removed(member)]
-    for member in removed:
+    removed_members = [member for member in members(work.view, manager) if is_removed(member)]
+    for member in removed_members:
         args = {"state": "remove", "node_id": member.id, "force": True}
         work.module(manager, "docker_swarm", args)
-    return sorted(member.name or member.id for member in removed)
+    return sorted(member.name or member.id for member in removed_members)
 
 
 def is_manager(work: SwarmOperation, node: Node) -> bool:

@@ -14,7 +14,10 @@ _TRUE = frozenset({"yes", "on", "true", "1", "y", "t"})
 
 @takes_undefined
 def default(value: Any, default_value: Any = "", boolean: bool = False) -> Any:
-    """Return the value, or a default if it is undefined (with ``boolean`` also if it is falsy)."""
+    """Return the value, or the default if the value is undefined.
+
+    If ``boolean`` is true, the default also replaces a falsy value.
+    """
     if isinstance(value, Undefined):
         if value.broken:
             value.use()
@@ -42,7 +45,10 @@ def to_bool(value: Any) -> bool:
 
 
 def ternary(value: Any, true_val: Any, false_val: Any, none_val: Any = None) -> Any:
-    """Return one value if the first is truthy, another if it is falsy, a third if it is None."""
+    """Return ``true_val`` if the value is truthy, or ``false_val`` otherwise.
+
+    If the value is None and ``none_val`` is given, return ``none_val`` instead.
+    """
     if value is None and none_val is not None:
         return none_val
     return true_val if bool(value) else false_val

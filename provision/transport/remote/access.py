@@ -1,4 +1,4 @@
-"""Copy the SSH keys, pinned host keys and ssh_config settings for a host to a worker."""
+"""Give a worker the SSH keys, pinned host keys and ssh_config settings to reach a host."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def read_access(target: Target) -> HostAccess:
         try:
             files[str(path.absolute())] = path.read_bytes()
         except OSError:
-            continue  # a missing file is reported by the worker
+            continue  # The worker reports missing files.
     return HostAccess(target, hops, files)
 
 

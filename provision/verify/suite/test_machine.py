@@ -1,4 +1,4 @@
-"""Each node is a machine that services can rely on."""
+"""Check each node's host name, systemd state, address, clock and free disk space."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from provision.verify.checks.base import ClusterView
 from provision.verify.suite.support import fail_if, node_of
 
 MAX_CLOCK_SKEW = 5.0
-"""Allowed clock skew in seconds. Raft and TLS tolerate more, but it indicates a broken clock."""
+"""Allowed clock skew in seconds.
+
+A larger skew indicates a broken clock, even if Raft and TLS tolerate it.
+"""
 
 MIN_FREE_MIB = 256
 """Minimum free disk space in MiB for images, logs and Raft."""
@@ -26,8 +29,8 @@ def test_ssh_reaches_the_right_machine(host: Any, cluster: ClusterView) -> None:
 def test_systemd_is_up(host: Any) -> None:
     state = host.run("systemctl is-system-running").stdout.strip()
     if state != "running":
-        listed = host.run("systemctl --failed --no-legend --plain").stdout.splitlines()
-        units = " ".join(line.split()[0] for line in listed if line.strip())
+        failed_lines = host.run("systemctl --failed --no-legend --plain").stdout.splitlines()
+        units = " ".join(line.split()[0] for line in failed_lines if line.strip())
         hint = f"read `systemctl status {units}` on the node" if units else ""
         problem = f"has failed systemd units: {units}" if units else f"has systemd in state {state}"
         fail_if(True, host, problem, hint=hint)
@@ -35,8 +38,8 @@ def test_systemd_is_up(host: Any) -> None:
 
 def test_has_the_cluster_address(host: Any, cluster: ClusterView) -> None:
     node = node_of(host, cluster)
-    shown = host.check_output("ip -o -4 address show")
-    addresses = [words[3].partition("/")[0] for words in map(str.split, shown.splitlines())]
+    ip_output = host.check_output("ip -o -4 address show")
+    addresses = [words[3].partition("/")[0] for words in map(str.split, ip_output.splitlines())]
     problem = f"does not have the cluster address {node.address}"
     fail_if(node.address not in addresses, host, problem, f"it has {', '.join(addresses)}")
 
@@ -51,7 +54,7 @@ def test_clock_agrees_with_this_machine(host: Any) -> None:
 
 
 def test_has_free_disk(host: Any) -> None:
-    """Check the disks with the system, Docker's data, and Consul's data."""
+    """Check the free space on the disks that hold the system, Docker's data and Consul's data."""
     folders = "/ $(readlink -f /var/lib/docker /var/lib/consul)"
     # df prints an error for folders that do not exist, and shows the others.
     rows = host.run(f"df --output=avail,target -BM {folders}").stdout.splitlines()[1:]

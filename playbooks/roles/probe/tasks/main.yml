@@ -8,7 +8,7 @@
   when: probe_image_info.images | length == 0
   block:
     - name: Check whether static busybox is installed
-      # Only a static program runs in a root folder without libraries.
+      # The chroot has no shared libraries, so only a statically linked busybox can run in it.
       ansible.builtin.command: chroot /bin /busybox true
       changed_when: false
       failed_when: false
