@@ -1,6 +1,9 @@
 ---
 # Delete the tokens of removed nodes and of replaced seeds. Nothing is deleted while a node is unreachable, because it
 # may still use an old token.
+- name: Find the leader
+  ansible.builtin.import_tasks: leader.yml
+
 - name: List the tokens
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/acl/tokens

@@ -1,5 +1,5 @@
 ---
-# Create Consul's ACL policies and tokens. vars/main.yml lists them in consul_policies and consul_token_names.
+# Create Consul's ACL policies and tokens. vars/main.yml lists them in consul_policies and consul_policy_tokens.
 #
 # A token's secret is computed from consul_acl_seed and the token's name. Consul's tokens have no name field, so
 # the role recognizes them by their description: "provision: NAME (SEED ID)".
@@ -7,15 +7,8 @@
 # Requests authenticate with consul_authority_token. This is the management token, except during a rotation of
 # the seed, when it is the management token of the old seed.
 
-- name: Wait until there is a leader
-  ansible.builtin.uri:
-    url: http://127.0.0.1:8500/v1/status/leader
-    timeout: 10
-  register: consul_leader_response
-  until: consul_leader_response.json | default('') | length > 0
-  retries: "{{ consul_wait | int * 5 }}"  # five attempts per second, for consul_wait seconds
-  delay: "{{ 0.2 }}"  # a template, because ansible-lint takes only whole numbers
-  run_once: true
+- name: Find the leader
+  ansible.builtin.import_tasks: leader.yml
 
 # After the first election, followers reject tokens for up to 6 seconds. The leader accepts them at once.
 - name: Create policies and tokens through the leader
@@ -80,15 +73,13 @@
       loop_control:
         label: "{{ item.key }}"
       vars:
-        consul_policy_description: "Of provision, rules {{ (item.value | hash('sha256'))[:8] }}"
+        consul_policy_description: "provision: rules {{ (item.value | hash('sha256'))[:8] }}"
         consul_old_policy: >-
           {{ consul_policy_list.json | selectattr('Name', 'equalto', 'provision-' ~ item.key) | first | default({}) }}
       when: consul_old_policy.Description | default('') != consul_policy_description
       changed_when: true
 
-    # A token named "agent NODE" gets that node's identity, which lets the agent register its own node.
-    # Every other token gets one policy.
-    - name: Create the missing tokens
+    - name: Create the missing tokens of policies
       ansible.builtin.uri:
         url: http://127.0.0.1:8500/v1/acl/token
         method: PUT
@@ -97,16 +88,29 @@
         body:
           Description: "{{ consul_token_description }}"
           SecretID: "{{ (consul_acl_seed ~ ' ' ~ item) | hash('sha256') | to_uuid }}"
-          Policies: "{{ [] if item is match('agent ') else [consul_token_policy] }}"
-          NodeIdentities: "{{ [consul_node_identity] if item is match('agent ') else [] }}"
-      loop: "{{ consul_token_names }}"
+          Policies:
+            - Name: "{{ 'global-management' if item == 'management' else 'provision-' ~ item }}"
+      loop: "{{ consul_policy_tokens }}"
       vars:
         consul_token_description: "provision: {{ item }} ({{ consul_seed_id }})"
-        consul_token_policy:
-          Name: "{{ 'global-management' if item == 'management' else 'provision-' ~ item }}"
-        consul_node_identity:
-          NodeName: "{{ item | regex_replace('^agent ', '') }}"
-          Datacenter: "{{ consul_datacenter }}"
+      when: consul_token_description not in consul_token_list.json | map(attribute='Description')
+      changed_when: true
+
+    # A node identity lets an agent register its own node.
+    - name: Create the missing tokens of agents
+      ansible.builtin.uri:
+        url: http://127.0.0.1:8500/v1/acl/token
+        method: PUT
+        headers: {X-Consul-Token: "{{ consul_authority_token }}"}
+        body_format: json
+        body:
+          Description: "{{ consul_token_description }}"
+          SecretID: "{{ (consul_acl_seed ~ ' agent ' ~ item) | hash('sha256') | to_uuid }}"
+          NodeIdentities:
+            - {NodeName: "{{ item }}", Datacenter: "{{ consul_datacenter }}"}
+      loop: "{{ consul_nodes }}"
+      vars:
+        consul_token_description: "provision: agent {{ item }} ({{ consul_seed_id }})"
       when: consul_token_description not in consul_token_list.json | map(attribute='Description')
       register: consul_created_tokens
       changed_when: true

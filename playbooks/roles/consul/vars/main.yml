@@ -33,11 +33,6 @@ consul_statuses: >-
 consul_running: "{{ consul_statuses | selectattr('leader') | list }}"
 consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 
-# The leader, or the first server of the play if the nodes' status was not read.
-consul_leader_host: >-
-  {{ consul_statuses | selectattr('address', 'equalto', consul_leader_response.json | regex_replace(':[0-9]+$', ''))
-     | map(attribute='host') | first | default(inventory_hostname) }}
-
 # Tokens are derived from the seed: nothing has to be exchanged, and an interrupted run finds what it
 # created. docs/consul.md describes what each token allows. Roles monitoring and docker derive their own.
 consul_management_token: "{{ (consul_acl_seed ~ ' management') | hash('sha256') | to_uuid }}"
@@ -54,10 +49,12 @@ consul_headers:
 
 # Identifies the seed in the descriptions of tokens, without revealing it.
 consul_seed_id: "{{ ((consul_acl_seed ~ ' seed') | hash('sha256'))[:8] }}"
-consul_token_names: >-
+
+# Each of these tokens has the policy of the same name. In addition, each node has a token "agent NODE".
+consul_policy_tokens: >-
   {{ ['management', 'operator', 'dns', 'services', 'monitoring']
-     + (['cluster-store'] if docker_cluster_store | default('') else [])
-     + (consul_nodes | map('regex_replace', '^', 'agent ') | list) }}
+     + (['cluster-store'] if docker_cluster_store | default('') else []) }}
+consul_token_names: "{{ consul_policy_tokens + consul_nodes | map('regex_replace', '^', 'agent ') | list }}"
 
 consul_policies:
   dns: |

@@ -86,6 +86,7 @@
 
     # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
     # Check mode writes no files, so it uses the results of the tasks instead.
+    # `provision up` and `provision plan` recognize this task and its handler by their names.
     - name: Compare the running Docker with its configuration
       ansible.builtin.command: find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid
       register: docker_outdated

@@ -12,26 +12,8 @@
   ansible.builtin.import_tasks: preconditions.yml
   any_errors_fatal: true
 
-- name: Create the swarm
-  community.docker.docker_swarm:
-    state: present
-    advertise_addr: "{{ swarm_manager_address }}"
-    listen_addr: "{{ swarm_listen_address }}"
-    data_path_addr: "{{ swarm_data_path_address or omit }}"
-    default_addr_pool: "{{ swarm_address_pool or omit }}"
-    # A custom pool needs a subnet size. Without one, Docker never allocates a network.
-    subnet_size: "{{ swarm_subnet_size or (24 if swarm_address_pool else omit) }}"
-    data_path_port: "{{ swarm_data_path_port or omit }}"
-  # The answer contains the join tokens.
-  no_log: true
-  run_once: true
-  delegate_to: "{{ swarm_manager }}"
-  when:
-    - swarm_live | length == 0
-    - swarm_status.state == 'inactive'
-
-- name: Read the status of the new swarm
-  ansible.builtin.include_tasks: status.yml
+- name: Create a swarm if there is none
+  ansible.builtin.include_tasks: create.yml
   when: swarm_live | length == 0
 
 # In check mode the swarm may not exist yet, so there is nothing to compare.
@@ -52,6 +34,15 @@
           Run `docker swarm leave` on it to let it join.
         quiet: true
       any_errors_fatal: true
+
+    # A member with the name of a reachable node, but another ID, belongs to a machine that was created again.
+    - name: Find lost members
+      ansible.builtin.set_fact:
+        swarm_lost: >-
+          {{ swarm_members.nodes
+             | selectattr('Description.Hostname', 'in', swarm_statuses | map(attribute='name') | list)
+             | rejectattr('ID', 'in', swarm_statuses | map(attribute='node') | list) | list }}
+      run_once: true
 
     - name: Remove lost members
       ansible.builtin.include_tasks: remove_lost.yml

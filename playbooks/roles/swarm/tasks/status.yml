@@ -6,6 +6,7 @@
 
 - name: Read the node's swarm status
   block:
+    # Wait while the node starts or the managers elect a leader. vars/main.yml defines swarm_settled.
     - name: Read the swarm status from Docker
       community.docker.docker_host_info:
       register: swarm_host
@@ -13,53 +14,41 @@
       retries: "{{ swarm_wait | int }}"
       delay: 1
   rescue:
-    # After a few crashes systemd refuses to start a service for a minute.
-    - name: Reset the start limit of Docker # noqa: command-instead-of-module
-      ansible.builtin.command: systemctl reset-failed docker.socket docker.service
-      changed_when: false
-      failed_when: false
-
-    - name: Start Docker
-      ansible.builtin.service:
-        name: docker
-        state: started
-      failed_when: false
-
-    # If a manager's data is damaged, Docker answers for some seconds after each start, until it hears from
-    # the leader. In check mode Docker may not be installed or running yet.
-    - name: Read the swarm status again
-      community.docker.docker_host_info:
-      register: swarm_host
-      until: swarm_host is failed or swarm_settled
-      retries: "{{ swarm_wait | int }}"
-      delay: 1
-      ignore_errors: true
-
-    # Use grep, because some builds of journalctl do not support --grep.
-    - name: Read Docker's last error # noqa: risky-shell-pipe
-      ansible.builtin.shell: >-
-        journalctl --unit docker --output cat --since -5min
-        | grep -E 'level=(fatal|panic)|^failed to start daemon' | tail -n 1
-      register: swarm_crash
-      changed_when: false
-      check_mode: false
-      when: swarm_host is failed
+    - name: Start Docker and read the status again
+      ansible.builtin.import_tasks: start_docker.yml
 
 - name: Save the node's swarm status
   ansible.builtin.set_fact:
     swarm_status:
       host: "{{ inventory_hostname }}"
       address: "{{ swarm_own_address }}"
-      name: "{{ swarm_host.host_info.Name | default('') }}"
-      state: "{{ swarm_info.LocalNodeState | default('stopped') }}"
-      node: "{{ swarm_info.NodeID | default('') }}"
-      cluster: "{{ (swarm_info.Cluster | default({}, true)).ID | default('') if swarm_info.ControlAvailable | default(false) else '' }}"
-      manager_address: >-
-        {{ swarm_info.RemoteManagers | default([], true) | selectattr('NodeID', 'equalto', swarm_info.NodeID | default(''))
-           | map(attribute='Addr') | first | default('') }}
+      name: "{{ swarm_host.host_info.Name }}"
+      state: "{{ swarm_info.LocalNodeState }}"
+      node: "{{ swarm_info.NodeID }}"
+      # Only managers know the ID of their swarm, and only they have an address at which nodes can join.
+      cluster: "{{ swarm_info.Cluster.ID | default('') if swarm_info.ControlAvailable else '' }}"
+      manager_address: "{{ swarm_manager_addresses[swarm_info.NodeID] | default('') }}"
+      damaged: false
+      error: "{{ swarm_info.Error }}"
+  vars:
+    swarm_manager_addresses: "{{ swarm_info.RemoteManagers | default([], true) | items2dict('NodeID', 'Addr') }}"
+  when: swarm_host.host_info is defined
+
+- name: Save why Docker does not answer
+  ansible.builtin.set_fact:
+    swarm_status:
+      host: "{{ inventory_hostname }}"
+      address: "{{ swarm_own_address }}"
+      name: ""
+      state: stopped
+      node: ""
+      cluster: ""
+      manager_address: ""
       # An error about damaged data may not mention raft, but its log line always does (module=raft).
-      damaged: "{{ swarm_host.host_info is not defined and 'raft' in (swarm_crash | default({})).stdout | default('') }}"
-      error: >-
-        {{ swarm_info.Error | default('') if swarm_host.host_info is defined
-           else (swarm_crash | default({})).stdout | default('') | regex_replace('^.*msg="([^"]*)".*$', '\1')
-           or swarm_host.msg | default('unknown error') }}
+      damaged: "{{ 'raft' in swarm_log_line }}"
+      error: "{{ swarm_log_message or swarm_host.msg | default('unknown error') }}"
+  vars:
+    swarm_log_line: "{{ swarm_crash.stdout | default('') }}"
+    swarm_log_message: >-
+      {{ swarm_log_line | regex_replace('^.*msg="([^"]*)".*$', '\1') }}
+  when: swarm_host.host_info is not defined

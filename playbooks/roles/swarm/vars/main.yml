@@ -32,17 +32,4 @@ swarm_own_address: >-
   {{ swarm_advertise_address or cluster_address
      | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
 
-# Containers cannot reach hosts with addresses inside their overlay network's subnet, and Docker's own pool
-# begins with 10.0.0.0/24. If nodes have addresses in 10.0.0.0/8, another part of it is used.
-swarm_address_pool: "{{ swarm_default_addr_pool or (['10.' ~ swarm_free_octet ~ '.0.0/16'] if swarm_node_octets else []) }}"
-swarm_free_octet: "{{ range(255, 0, -1) | map('string') | reject('in', swarm_node_octets) | first }}"
-swarm_node_octets: >-
-  {{ swarm_statuses | map(attribute='address') | select('match', '10[.]') | map('split', '.') | map(attribute=1) | list }}
-
 swarm_member_names: "{{ swarm_members.nodes | map(attribute='Description.Hostname') | list }}"
-
-# Members that have the name of a reachable node, but not its ID: their machines were lost and created again.
-swarm_lost: >-
-  {{ swarm_members.nodes
-     | selectattr('Description.Hostname', 'in', swarm_statuses | map(attribute='name') | list)
-     | rejectattr('ID', 'in', swarm_statuses | map(attribute='node') | list) }}

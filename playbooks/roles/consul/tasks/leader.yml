@@ -1,0 +1,20 @@
+---
+# `provision bootstrap` recognizes this task by its name, and forms the swarm while it waits.
+- name: Wait until there is a leader
+  ansible.builtin.uri:
+    url: http://127.0.0.1:8500/v1/status/leader
+    timeout: 10
+  register: consul_leader_response
+  until: consul_leader_response.json | default('') | length > 0
+  retries: "{{ consul_wait | int * 5 }}"  # five attempts per second, for consul_wait seconds
+  delay: "{{ 0.2 }}"  # a template, because ansible-lint takes only whole numbers
+  run_once: true
+
+# If the status of the nodes was not read, use the first host of the play.
+- name: Choose the server that gets requests about tokens
+  ansible.builtin.set_fact:
+    consul_leader_host: "{{ consul_hosts_by_address[consul_leader_address] | default(inventory_hostname) }}"
+  vars:
+    consul_hosts_by_address: "{{ consul_statuses | items2dict('address', 'host') }}"
+    consul_leader_address: "{{ consul_leader_response.json | regex_replace(':[0-9]+$', '') }}"
+  run_once: true
