@@ -32,8 +32,8 @@ class Location:
 
     Parameters:
         file: the file's path, as the user gave it.
-        line: starts at 1. 0 if only the file is known.
-        column: starts at 1. 0 if only the line is known.
+        line: the line number, starting at 1; 0 if only the file is known.
+        column: the column number, starting at 1; 0 if only the line is known.
     """
 
     file: str
@@ -56,12 +56,12 @@ class Location:
         except OSError:
             return ""
         first, last = max(1, self.line - context), min(len(lines), self.line + context)
-        out = []
+        excerpt_lines = []
         for number in range(first, last + 1):
-            out.append(f"{number:>5} | {lines[number - 1]}")
+            excerpt_lines.append(f"{number:>5} | {lines[number - 1]}")
             if number == self.line and self.column:
-                out.append(" " * (7 + self.column) + "^")
-        return "\n".join(out)
+                excerpt_lines.append(" " * (7 + self.column) + "^")
+        return "\n".join(excerpt_lines)
 
 
 @dataclass(eq=False)
@@ -69,10 +69,10 @@ class ProvisionError(Exception):
     """An error that is shown to the user without a traceback.
 
     Parameters:
-        message: one sentence that says what failed, without a full stop at the end.
+        message: one sentence that says what failed, without a final period.
         at: the place in a file that causes the error.
         hint: the command or action that fixes it.
-        host: the name of the host on which it happened.
+        host: the name of the host on which the error occurred.
     """
 
     message: str
@@ -86,7 +86,7 @@ class ProvisionError(Exception):
         return self.message
 
     def render(self, *, ansible_layout: bool = False) -> str:
-        """Return the complete message as plain text of several lines.
+        """Return the complete message as multiline plain text.
 
         Parameters:
             ansible_layout: show the location in a line below the message instead of before it.

@@ -42,14 +42,14 @@ def _requirement(extra: str) -> tuple[str, bool]:
     # Importing this at the top would delay every command by 45 ms.
     from importlib.metadata import PackageNotFoundError, distribution
 
-    named = f"{DISTRIBUTION}[{extra}]"
+    requirement = f"{DISTRIBUTION}[{extra}]"
     try:
         origin = json.loads(distribution(DISTRIBUTION).read_text("direct_url.json") or "{}")
     except PackageNotFoundError:
-        return named, False
+        return requirement, False
     url = origin.get("url", "")
     if "vcs_info" in origin:
-        return f"{named} @ {origin['vcs_info']['vcs']}+{url}", False
+        return f"{requirement} @ {origin['vcs_info']['vcs']}+{url}", False
     if "dir_info" in origin:
         return f"{unquote(urlsplit(url).path)}[{extra}]", origin["dir_info"].get("editable", False)
-    return (f"{named} @ {url}" if url else named), False
+    return (f"{requirement} @ {url}" if url else requirement), False

@@ -1,7 +1,7 @@
 """Find an installed Ansible, whose modules, plugins and collections playbooks can use.
 
-It is in provision's own environment (the extra ``ansible``) or next to the ``ansible-playbook`` on
-the PATH.
+The search covers provision's own environment (the extra ``ansible``) and the environment of each
+``ansible-playbook`` on the PATH.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class InstalledAnsible(NamedTuple):
 
     Parameters:
         core: the folder of the Python package ``ansible``.
-        version: such as ``2.19.1``.
+        version: its version, such as ``2.19.1``.
     """
 
     core: Path
@@ -33,7 +33,7 @@ class InstalledAnsible(NamedTuple):
 
     @property
     def site(self) -> Path:
-        """The site-packages folder, which also contains the collections of ``ansible``."""
+        """Return the site-packages folder, which also contains the collections of ``ansible``."""
         return self.core.parent
 
     def program(self, name: str) -> Path:
@@ -57,7 +57,7 @@ def _candidates() -> Iterator[Path]:
     spec = importlib.util.find_spec("ansible")
     for location in (spec.submodule_search_locations or ()) if spec else ():
         yield Path(location)
-    # Check all of them, because the first may be a wrapper around `provision play`.
+    # Check the whole PATH, because the first ansible-playbook may only wrap `provision play`.
     for folder in os.get_exec_path():
         if program := shutil.which("ansible-playbook", path=folder):
             # The folders below lib differ between a venv, pipx, ``pip --user`` and Debian.
@@ -67,10 +67,11 @@ def _candidates() -> Iterator[Path]:
 
 def how_to_install(collection: str) -> str:
     """Return a hint for errors about modules and plugins of a missing collection."""
-    core = install_command("ansible")
+    install_core = install_command("ansible")
     if collection == "ansible.builtin":
-        return f"it comes with ansible-core: {core}"
-    galaxy = f"ansible-galaxy collection install {collection}"
+        return f"it comes with ansible-core: {install_core}"
+    install_collection = f"ansible-galaxy collection install {collection}"
     if installed_ansible():
-        return f"it comes with a collection that is not installed here: {galaxy}"
-    return f"it comes with a collection, and runs with ansible-core: {core}, then {galaxy}"
+        return f"it comes with a collection that is not installed here: {install_collection}"
+    commands = f"{install_core}, then {install_collection}"
+    return f"it comes with a collection, and runs with ansible-core: {commands}"

@@ -17,13 +17,13 @@ import yaml
 
 from provision.errors import DataError, Location
 
-_TEXT = "tag:yaml.org,2002:str"
+_STRING_TAG = "tag:yaml.org,2002:str"
 _Base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 ALIASED_LIMIT = 250_000
 """How many values the aliases of a document may repeat. Without a limit, ten lines with aliases
 could expand to billions of values and exhaust the memory."""
-_TEXT_SHARE = 64
+_CHARACTERS_PER_VALUE = 64
 """The number of characters in a string that count as one value toward ALIASED_LIMIT."""
 _ANCHOR = re.compile(r"&[^\s&]")
 
@@ -84,7 +84,7 @@ class DecryptedText(LocatedStr):
 
 
 class Ciphertext(LocatedStr):
-    """Text that a template has encrypted to write it as ``!vault``. It is never decrypted."""
+    """Text that a template has encrypted for output as ``!vault``. It is never decrypted."""
 
     __slots__ = ()
 
@@ -127,7 +127,7 @@ class _BoundedLoader(_Base):  # type: ignore[misc]
 
     def _bounded(self, root: yaml.Node | None) -> yaml.Node | None:
         if root is not None and self._has_aliases:
-            self._written = 0
+            self._written_size = 0
             self._measure(root, {}, set())
         return root
 
@@ -144,16 +144,16 @@ class _BoundedLoader(_Base):  # type: ignore[misc]
         if key in sizes:
             return sizes[key]
         if isinstance(node, yaml.ScalarNode):
-            own, children = 1 + len(node.value) // _TEXT_SHARE, []
+            own_size, children = 1 + len(node.value) // _CHARACTERS_PER_VALUE, []
         elif isinstance(node, yaml.MappingNode):
-            own, children = 1, [part for pair in node.value for part in pair]
+            own_size, children = 1, [part for pair in node.value for part in pair]
         else:
-            own, children = 1, node.value
-        self._written += own
+            own_size, children = 1, node.value
+        self._written_size += own_size
         parents.add(key)
-        size = own + sum(self._measure(child, sizes, parents) for child in children)
+        size = own_size + sum(self._measure(child, sizes, parents) for child in children)
         parents.remove(key)
-        if size - self._written > ALIASED_LIMIT:
+        if size - self._written_size > ALIASED_LIMIT:
             raise DataError(
                 f"the aliases in this YAML repeat more than {ALIASED_LIMIT} values",
                 at=self.place(node),
@@ -174,7 +174,7 @@ class _Loader(_BoundedLoader):
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         # Most nodes are text. Skipping PyYAML's bookkeeping for them saves a sixth of the time.
-        if node.tag == _TEXT and type(node) is yaml.ScalarNode:
+        if node.tag == _STRING_TAG and type(node) is yaml.ScalarNode:
             return LocatedStr(node.value, self.place(node), self.unsafe)
         return super().construct_object(node, deep)
 
@@ -191,11 +191,11 @@ def _unsafe(loader: _Loader, node: yaml.Node) -> Any:
     """
     untagged = copy.copy(node)
     untagged.tag = loader.resolve(type(node), node.value, (True, False))
-    before, loader.unsafe = loader.unsafe, True
+    was_unsafe, loader.unsafe = loader.unsafe, True
     try:
         return loader.construct_object(untagged, deep=True)
     finally:
-        loader.unsafe = before
+        loader.unsafe = was_unsafe
 
 
 def _vault(loader: _Loader, node: yaml.ScalarNode) -> VaultText:
@@ -229,8 +229,8 @@ def _mapping(loader: _Loader, node: yaml.MappingNode) -> Any:
     mapping = LocatedDict()
     mapping.at = loader.place(node)
     yield mapping
-    merged = any(key.tag == "tag:yaml.org,2002:merge" for key, _ in node.value)
-    if merged:
+    has_merge_key = any(key.tag == "tag:yaml.org,2002:merge" for key, _ in node.value)
+    if has_merge_key:
         loader.flatten_mapping(node)
     for key_node, value_node in node.value:
         key = loader.construct_object(key_node, deep=True)
@@ -240,7 +240,7 @@ def _mapping(loader: _Loader, node: yaml.MappingNode) -> Any:
                 at=loader.place(key_node),
                 hint='a value that starts with {{ needs quotes: key: "{{ variable }}"',
             )
-        if key in mapping and not merged:
+        if key in mapping and not has_merge_key:
             report_duplicate_key(
                 DataError(
                     f"Found duplicate mapping key '{key}'",
@@ -252,7 +252,7 @@ def _mapping(loader: _Loader, node: yaml.MappingNode) -> Any:
         mapping.key_at[key] = loader.place(key_node)
 
 
-_Loader.add_constructor(_TEXT, _string)
+_Loader.add_constructor(_STRING_TAG, _string)
 _Loader.add_constructor("tag:yaml.org,2002:seq", _sequence)
 _Loader.add_constructor("tag:yaml.org,2002:map", _mapping)
 _Loader.add_constructor("!unsafe", _unsafe)
@@ -271,28 +271,28 @@ def parse_yaml(text: str, file: str, *, trusted: bool = False) -> Any:
         DataError: the text is not YAML, or has several documents, a duplicate key or aliases that
             repeat too many values.
     """
-    kind = functools.partial(_Loader, trusted=trusted)
-    return _parse(kind, text, file, lambda loader: loader.get_single_data())
+    make_loader = functools.partial(_Loader, trusted=trusted)
+    return _parse(make_loader, text, file, lambda loader: loader.get_single_data())
 
 
 class _DataDumper(yaml.SafeDumper):
     pass
 
 
-def _data(dumper: _DataDumper, value: str) -> yaml.ScalarNode:
-    tag = "!unsafe" if "{{" in value or "{%" in value or "{#" in value else _TEXT
+def _represent_text(dumper: _DataDumper, value: str) -> yaml.ScalarNode:
+    tag = "!unsafe" if "{{" in value or "{%" in value or "{#" in value else _STRING_TAG
     return dumper.represent_scalar(tag, value)
 
 
-_DataDumper.add_representer(str, _data)
+_DataDumper.add_representer(str, _represent_text)
 _BoundedLoader.add_constructor("!unsafe", _Base.construct_scalar)
 
 
 def dump_data(value: Any) -> str:
     """Return YAML in which no text is a template, for files that provision writes itself.
 
-    Their text can come from elsewhere, such as the comment of an SSH key, or contain the braces of
-    another language, such as Docker's ``{{.Name}}``.
+    Text in these files can come from elsewhere, such as the comment of an SSH key, or contain the
+    braces of another language, such as Docker's ``{{.Name}}``.
     """
     dumped: str = yaml.dump(value, Dumper=_DataDumper, sort_keys=False, default_flow_style=False)
     return dumped
@@ -316,10 +316,10 @@ def plain_documents(text: str, file: str) -> list[Any]:
     return documents
 
 
-def _parse(kind: Any, text: str, file: str, read: Callable[[Any], Any]) -> Any:
+def _parse(make_loader: Any, text: str, file: str, read: Callable[[Any], Any]) -> Any:
     loader = None
     try:
-        loader = kind(text, file)
+        loader = make_loader(text, file)
         return read(loader)
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark

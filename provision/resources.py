@@ -10,7 +10,7 @@ _PACKAGE = Path(__file__).parent
 def resource(*parts: str) -> Path:
     """Return the path of a file or folder, such as ``resource("playbooks", "site.yml")``.
 
-    In a checkout they are next to the package, and in an installed wheel in its folder ``_data``.
+    In a checkout, resources are next to the package. In a wheel, they are in its ``_data`` folder.
 
     Raises:
         FileNotFoundError: there is no such file or folder.

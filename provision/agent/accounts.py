@@ -84,7 +84,7 @@ def missing_groups(groups: List[str]) -> List[str]:
 
 
 def group_entry(group: str) -> Optional[grp.struct_group]:
-    """Return a group, given by name or number."""
+    """Return the group with this name or number, or None."""
     try:
         return grp.getgrnam(group)
     except KeyError:
@@ -111,9 +111,9 @@ def default_umask_mode() -> int:
 
 def own_tree(path: str, uid: int, gid: int) -> None:
     """Make a user the owner of a directory and everything in it."""
-    with safe_path.pinned(path) as top:
+    with safe_path.pinned(path) as root:
         # The directory itself comes last, so that the user cannot change its content meanwhile.
-        for _, directories, names, handle in os.fwalk(f"{top}/."):
+        for _, directories, names, handle in os.fwalk(f"{root}/."):
             for name in directories + names:
                 os.chown(name, uid, gid, dir_fd=handle, follow_symlinks=False)
-        os.chown(top, uid, gid)
+        os.chown(root, uid, gid)

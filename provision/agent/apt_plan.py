@@ -11,27 +11,27 @@ from provision.agent.task import ModuleTask
 
 
 def requests(task: ModuleTask) -> List[dpkg.Request]:
-    """Return the packages that a task names. Patterns become the packages that match them.
+    """Return the packages that a task names. Patterns expand to the matching packages.
 
     Raises:
         ModuleFailed: a name is invalid, or no package matches a pattern.
     """
-    out: List[dpkg.Request] = []
-    names: List[str] = []
+    requested: List[dpkg.Request] = []
+    apt_names: List[str] = []
     for text in task.args["name"]:
         request = dpkg.parse_request(text)
         if not any(c in request.name for c in "*?["):
-            out.append(request)
+            requested.append(request)
             continue
         if task.args["state"] == "absent":
             known_names = [package.name for package in dpkg.packages()]
         else:
-            known_names = names = names or aptget.known_names(task)
+            known_names = apt_names = apt_names or aptget.known_names(task)
         matching = sorted(set(fnmatch.filter(known_names, request.name)))
         if not matching and task.args["state"] != "absent":
             raise task.fail(f"no package matches the pattern '{text}'")
-        out += [request._replace(name=name) for name in matching]
-    return out
+        requested += [request._replace(name=name) for name in matching]
+    return requested
 
 
 def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[str]]:
@@ -51,12 +51,12 @@ def installation(task: ModuleTask, requested: List[dpkg.Request]) -> List[List[s
         _mark_manual(task, [request.name for request in present])
     install = ["install", "--auto-remove"] if task.args["autoremove"] else ["install"]
     if task.args["state"] == "latest":
-        newer = [
+        to_install = [
             request
             for request in requested
             if request in missing or (request in present and request.relation != "=")
         ]
-        return [[*install, *(request.for_apt for request in newer)]] if newer else []
+        return [[*install, *(request.for_apt for request in to_install)]] if to_install else []
     _check_satisfiable(task, missing)
     return [[*install, *(request.for_apt for request in missing)]] if missing else []
 
@@ -79,7 +79,7 @@ def _candidate(task: ModuleTask, name: str) -> str:
 
 
 def _check_satisfiable(task: ModuleTask, missing: List[dpkg.Request]) -> None:
-    """Check ">=" before installing, because apt-get does not know this operator."""
+    """Check ">=" before installing, because apt-get does not support this operator."""
     for request in missing:
         if request.relation != ">=":
             continue

@@ -31,7 +31,7 @@ _LOCKS = (
 _INSTALL_COMMANDS = ("install", "build-dep", "upgrade", "dist-upgrade")
 _POLICY_RC_FILE = "/usr/sbin/policy-rc.d"
 _POLICY_RC_HEADER = b"#!/bin/sh\n# Temporary file of provision's apt module.\n"
-# Not compiled in advance: a task whose packages are installed needs none of them.
+# These patterns are not precompiled, because a task whose packages are installed never uses them.
 _LOCK_ERROR = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
 _ERROR_LINE = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch"
 _SIMULATED_STEP = r"(?m)^(Inst|Remv|Purg) (\S+)(?: \[([^\]]*)\])?(?: \((\S+))?"
@@ -49,7 +49,7 @@ class Planned(NamedTuple):
 def run(
     task: ModuleTask, words: List[str], lock_timeout: int, options: Tuple[str, ...] = ()
 ) -> Completed:
-    """Run ``apt-get OPTIONS WORDS`` and wait for locks of other programs.
+    """Run ``apt-get OPTIONS WORDS`` and wait while other programs hold apt's locks.
 
     If an earlier dpkg was interrupted, complete its work first.
 
@@ -57,7 +57,7 @@ def run(
         lock_timeout: seconds to wait for another apt or dpkg.
 
     Raises:
-        ModuleFailed: it failed. The message contains apt's own error lines, and the result
+        ModuleFailed: apt-get failed. The message contains apt's own error lines, and the result
             contains all output.
     """
     if words[0] in _INSTALL_COMMANDS:
@@ -89,8 +89,10 @@ def run(
 
 def _finish_interrupted(task: ModuleTask, options: Tuple[str, ...]) -> None:
     """Complete the work of a dpkg that was killed or whose node lost power."""
-    own = [word.partition("=")[2] for word in options if word.startswith("Dpkg::Options::=")]
-    completed = task.run(["dpkg", *own, "--configure", "-a"], env=ENVIRONMENT)
+    dpkg_options = [
+        word.partition("=")[2] for word in options if word.startswith("Dpkg::Options::=")
+    ]
+    completed = task.run(["dpkg", *dpkg_options, "--configure", "-a"], env=ENVIRONMENT)
     if completed.rc != 0:
         raise task.fail(
             "dpkg was interrupted earlier, and dpkg --configure -a fails: "
@@ -105,21 +107,21 @@ def failure_reason(completed: Completed) -> str:
     """Return the lines of apt's and dpkg's output that explain the failure."""
     lines = (completed.stdout + "\n" + completed.stderr).splitlines()
     errors: List[str] = []
-    unmet = False
+    in_unmet_dependencies = False
     for line in lines:
         text = line.strip()
         if "unmet dependencies" in text:
-            unmet = True
-        elif unmet and line.startswith(" "):
+            in_unmet_dependencies = True
+        elif in_unmet_dependencies and line.startswith(" "):
             errors.append(text)
         else:
-            unmet = False
+            in_unmet_dependencies = False
             if re.match(_ERROR_LINE, text):
                 errors.append(text)
     errors = list(dict.fromkeys(errors)) or [line for line in lines if line.strip()][-3:]
-    out = "; ".join(errors[:12]) or f"exit status {completed.rc}, without output"
-    hint = _hint(out)
-    return f"{out} ({hint})" if hint else out
+    reason = "; ".join(errors[:12]) or f"exit status {completed.rc}, without output"
+    hint = _hint(reason)
+    return f"{reason} ({hint})" if hint else reason
 
 
 def _hint(text: str) -> str:
@@ -140,10 +142,10 @@ def _hint(text: str) -> str:
 
 def parse_simulation(output: str) -> List[Planned]:
     """Return the steps in the output of ``apt-get --simulate``."""
-    out = []
+    steps = []
     for action, name, old, new in re.findall(_SIMULATED_STEP, output):
-        out.append(Planned(action, name, old or None, new or None))
-    return out
+        steps.append(Planned(action, name, old or None, new or None))
+    return steps
 
 
 def fetched_at() -> int:
@@ -201,7 +203,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
         )
         # apt-get succeeds even if a repository did not answer, and only prints a warning.
         if completed.rc == 0 and "W: Failed to fetch" not in completed.stderr:
-            # apt-get keeps the modification time if nothing changed, but cache_valid_time needs it.
+            # cache_valid_time reads this time, and apt-get does not update it if nothing changed.
             os.utime(LISTS)
             if os.path.exists(_UPDATE_STAMP_FILE):
                 os.utime(_UPDATE_STAMP_FILE)
@@ -240,7 +242,7 @@ def temporary_policy_rc(status: Optional[int]) -> Iterator[None]:
 
 
 def _restore_policy_rc() -> None:
-    """Replace a temporary policy-rc.d with the original, also after a task was killed."""
+    """Replace a temporary policy-rc.d with the original, even if a killed task left it."""
     with suppress(FileNotFoundError), open(_POLICY_RC_FILE, "rb") as file:
         if not file.read().startswith(_POLICY_RC_HEADER):
             return
@@ -271,7 +273,7 @@ _FLOCK = struct.Struct("hhqqi4x")
 def lock_holder(paths: Iterable[str]) -> Optional[str]:
     """Return a text such as ``process 1842 (apt-get) holds /var/lib/dpkg/lock``, or None.
 
-    The kernel names the process without touching the lock (fcntl(2), F_GETLK).
+    F_GETLK (see fcntl(2)) reports the process without taking the lock.
     """
     for path in paths:
         pid = _pid_of_holder(path)

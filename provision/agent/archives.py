@@ -82,13 +82,13 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
         if zipfile.is_zipfile(source):
             _rewind(source)
             with zipfile.ZipFile(source) as archive:
-                yield _zip(archive)
+                yield _zip_members(archive)
             return
         _rewind(source)
-        named = source if isinstance(source, str) else None
+        path = source if isinstance(source, str) else None
         file = None if isinstance(source, str) else source
-        with tarfile.open(named, "r:*", file) as tar:
-            yield _tar(tar)
+        with tarfile.open(path, "r:*", file) as tar:
+            yield _tar_members(tar)
     except (tarfile.TarError, zipfile.BadZipFile, EOFError, zlib.error, lzma.LZMAError) as error:
         raise ModuleFailed(
             f"{name} cannot be unpacked: {error}; supported: tar, tar.gz, tar.bz2, tar.xz and zip"
@@ -104,7 +104,7 @@ _HANDLERS = (
 
 
 def handler(source: Source) -> str:
-    """Return Ansible's name for the handler of such an archive. Raises OSError."""
+    """Return Ansible's name for the handler of this archive type. Raises OSError."""
     if isinstance(source, str):
         with open(source, "rb") as file:
             head = file.read(8)
@@ -120,7 +120,7 @@ def _rewind(source: Source) -> None:
         source.seek(0)
 
 
-def _tar(archive: tarfile.TarFile) -> Iterator[Member]:
+def _tar_members(archive: tarfile.TarFile) -> Iterator[Member]:
     for info in archive:
         kind = "other"
         if info.isdir():
@@ -142,33 +142,33 @@ def _tar(archive: tarfile.TarFile) -> Iterator[Member]:
             info.gid,
             info.uname,
             info.gname,
-            _opener(archive, info),
+            _tar_opener(archive, info),
         )
 
 
-def _opener(archive: tarfile.TarFile, info: tarfile.TarInfo) -> Callable[[], IO[bytes]]:
-    def opened() -> IO[bytes]:
+def _tar_opener(archive: tarfile.TarFile, info: tarfile.TarInfo) -> Callable[[], IO[bytes]]:
+    def open_member() -> IO[bytes]:
         file = archive.extractfile(info)
         if file is None:
             raise ModuleFailed(f"{info.name} in the archive has no content")
         return file
 
-    return opened
+    return open_member
 
 
-def _zip(archive: zipfile.ZipFile) -> Iterator[Member]:
+def _zip_members(archive: zipfile.ZipFile) -> Iterator[Member]:
     for info in archive.infolist():
-        unix = info.external_attr >> 16
+        unix_mode = info.external_attr >> 16
         kind, target = "file", ""
         if info.is_dir():
             kind = "directory"
-        elif stat.S_ISLNK(unix):
+        elif stat.S_ISLNK(unix_mode):
             kind, target = "link", archive.read(info).decode("utf-8", "surrogateescape")
         mtime = time.mktime((*info.date_time, 0, 0, -1))
         yield Member(
             info.filename,
             kind,
-            stat.S_IMODE(unix) or None,
+            stat.S_IMODE(unix_mode) or None,
             mtime,
             info.file_size,
             target,
@@ -186,16 +186,16 @@ def _zip_opener(archive: zipfile.ZipFile, info: Any) -> Callable[[], IO[bytes]]:
 
 FORMATS = ("bz2", "gz", "tar", "xz", "zip")
 Members = Iterable[Tuple[str, str]]
-"""(path, name in the archive)."""
+"""Pairs of a path and its name in the archive."""
 
 
 def write_archive(members: Members, path: str, kind: str) -> None:
     """Write an archive. Raises OSError."""
     if kind == "zip":
-        with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, allowZip64=True) as packed:
+        with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, allowZip64=True) as archive:
             for source, name in members:
                 with safe_path.pinned(source) as pinned:
-                    packed.write(pinned, name)
+                    archive.write(pinned, name)
         return
     mode: Any = "w" if kind == "tar" else f"w:{kind}"
     with tarfile.open(path, mode) as tar:
@@ -215,10 +215,10 @@ def compress(source: str, path: str, kind: str) -> None:
     if kind in ("tar", "zip"):
         write_archive([(source, os.path.basename(source))], path, kind)
         return
-    with safe_path.pinned(source) as pinned, open(pinned, "rb") as read, _open_compressed(
+    with safe_path.pinned(source) as pinned, open(pinned, "rb") as source_file, _open_compressed(
         path, kind, "wb"
-    ) as out:
-        shutil.copyfileobj(read, out, 1 << 20)
+    ) as compressed_file:
+        shutil.copyfileobj(source_file, compressed_file, 1 << 20)
 
 
 def _open_compressed(path: str, kind: str, mode: Any) -> IO[bytes]:

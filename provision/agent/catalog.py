@@ -16,7 +16,7 @@ from provision.agent.spec import Spec
 
 LEGACY_COLLECTION = "ansible.legacy"
 INTERNAL_MODULES = ("foreign", "probe")
-"""Modules in the agent's own folder, for other parts of provision. Playbooks cannot name them."""
+"""Modules in the agent's own folder that provision uses internally. Playbooks cannot call them."""
 ALIASES = {"systemd_service": "systemd", "yum": "dnf", "dnf5": "dnf"}
 """Aliases of modules. They are repeated here so that looking one up does not import all modules."""
 
@@ -51,9 +51,9 @@ def load_module(name: str) -> Any:
 
 def spec(name: str) -> Spec:
     """Return the declaration of the module with this short name. Raises UnknownModule."""
-    declared = load_module(name).SPEC
-    assert isinstance(declared, Spec)
-    return declared
+    declaration = load_module(name).SPEC
+    assert isinstance(declaration, Spec)
+    return declaration
 
 
 def all_specs() -> Dict[str, Spec]:
@@ -67,8 +67,8 @@ def resolve(name: str) -> Optional[str]:
 
     Return None if there is no such module. This imports at most that one module.
     """
-    collection, _, called = name.rpartition(".")
-    short = ALIASES.get(called, called)
-    if short in module_names() and collection in ("", LEGACY_COLLECTION, spec(short).collection):
-        return short
+    collection, _, base_name = name.rpartition(".")
+    module = ALIASES.get(base_name, base_name)
+    if module in module_names() and collection in ("", LEGACY_COLLECTION, spec(module).collection):
+        return module
     return None

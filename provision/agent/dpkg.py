@@ -56,10 +56,10 @@ class Packages:
 
     def find(self, name: str) -> Optional[Package]:
         """Return the package ``name`` or ``name:arch``. Installed ones take precedence."""
-        plain, _, architecture = name.partition(":")
+        base_name, _, architecture = name.partition(":")
         matching = [
             package
-            for package in self.by_name.get(plain, [])
+            for package in self.by_name.get(base_name, [])
             if architecture in ("", "any", "native", package.architecture)
         ]
         return max(matching, key=lambda package: package.installed) if matching else None
@@ -71,7 +71,7 @@ class Packages:
 
 
 def stanzas(text: str, keys: "frozenset[str]") -> Iterator[Dict[str, str]]:
-    """Yield the first line of each wanted field, per stanza."""
+    """Yield the first line of each field in ``keys``, as one dict per stanza."""
     current: Dict[str, str] = {}
     for line in text.split("\n"):
         if not line:
@@ -135,7 +135,7 @@ def auto_installed_names(path: str = EXTENDED_STATES) -> "set[str]":
 
 
 class Request(NamedTuple):
-    """A package that a task names, maybe with a version (=1.2*, >=1.2)."""
+    """A package that a task names, optionally with a version (=1.2*, >=1.2)."""
 
     name: str
     relation: str = ""
@@ -183,9 +183,9 @@ def _split(version: str) -> Tuple[str, str, str]:
 
 def _parts(text: str) -> List[Tuple[Tuple[int, ...], int]]:
     """Split a version into (non-digits, number) pairs that sort in dpkg's order."""
-    out = []
+    parts = []
     for letters, digits in re.findall(r"(\D*)(\d*)", text):
-        # A tilde sorts before the end of the part, then letters, then all other characters.
+        # The order is: a tilde, the end of the part, letters, and then all other characters.
         order = [-1 if c == "~" else ord(c) if c.isalpha() else ord(c) + 256 for c in letters]
-        out.append(((*order, 0), int(digits or 0)))
-    return out
+        parts.append(((*order, 0), int(digits or 0)))
+    return parts

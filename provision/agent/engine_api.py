@@ -1,4 +1,4 @@
-"""A client of the Docker Engine's HTTP API, over its Unix socket or TCP with TLS.
+"""A client for the Docker Engine's HTTP API, over its Unix socket or TCP with TLS.
 
 Source: https://docs.docker.com/reference/api/engine/
 """
@@ -72,7 +72,7 @@ class Engine:
     @property
     def version(self) -> Tuple[int, ...]:
         """Return the API version in use, such as (1, 41)."""
-        return _numbers(self._negotiated())
+        return _numbers(self._negotiate_version())
 
     def get(self, path: str, query: Optional[Query] = None) -> Any:
         return self.request("GET", path, query)
@@ -104,8 +104,8 @@ class Engine:
 
         Parameters:
             path: the path after the version, starting with ``/``. Quote its parts with ``segment``.
-            query: None values are omitted, booleans written as the Engine expects them, and
-                dictionaries (``filters``) as JSON.
+            query: None values are omitted. Booleans are sent as true or false, and dictionaries
+                (``filters``) as JSON.
             body: JSON data, or a binary file to stream as a tar archive.
             headers: further headers, such as X-Registry-Auth.
 
@@ -113,15 +113,15 @@ class Engine:
             EngineError: the Engine answered with an error.
             ModuleFailed: the Engine cannot be reached, or did not answer within the timeout.
         """
-        return _decoded(*self._checked(method, path, query, body, headers))
+        return _decoded(*self._fetch(method, path, query, body, headers))
 
     def raw(self, path: str, query: Optional[Query] = None) -> bytes:
         """Return the answer as bytes, for answers that are not JSON, such as a container's logs."""
-        return self._checked("GET", path, query, None)[1]
+        return self._fetch("GET", path, query, None)[1]
 
     def waiting(self) -> Engine:
         """Return a client without a timeout, for calls that block until an operation ends."""
-        return Engine(self.host, None, self._negotiated(), self._tls, self._connector)
+        return Engine(self.host, None, self._negotiate_version(), self._tls, self._connector)
 
     def open(
         self,
@@ -135,7 +135,7 @@ class Engine:
         # This import takes 16 ms, so it is delayed until the first request.
         from http.client import HTTPException
 
-        target = f"/v{self._negotiated()}{path}"
+        target = f"/v{self._negotiate_version()}{path}"
         connection = self._connect()
         try:
             answer = self._send(connection, method, target + _query(query), body, headers or {})
@@ -152,7 +152,7 @@ class Engine:
             raise
         return connection, answer
 
-    def _checked(
+    def _fetch(
         self,
         method: str,
         path: str,
@@ -170,7 +170,7 @@ class Engine:
         finally:
             connection.close()
 
-    def _negotiated(self) -> str:
+    def _negotiate_version(self) -> str:
         if self._version is None:
             from http.client import HTTPException
 
@@ -178,19 +178,19 @@ class Engine:
             try:
                 connection.request("GET", "/_ping")
                 answer = connection.getresponse()
-                offered = answer.getheader("Api-Version")
+                engine_version = answer.getheader("Api-Version")
                 answer.read()
             except (OSError, HTTPException) as error:
                 raise self.unreachable(error) from None
             finally:
                 connection.close()
-            if not offered:
+            if not engine_version:
                 raise ModuleFailed(
                     f"{self.host} answered {answer.status} without an Api-Version header: "
                     "it is not a Docker Engine, or there is a proxy in front of it"
                 )
             newest = ".".join(str(n) for n in NEWEST_VERSION)
-            self._version = offered if _numbers(offered) <= NEWEST_VERSION else newest
+            self._version = engine_version if _numbers(engine_version) <= NEWEST_VERSION else newest
         return self._version
 
     def _send(
@@ -201,15 +201,15 @@ class Engine:
         body: Body,
         headers: Mapping[str, str],
     ) -> HTTPResponse:
-        sent = dict(headers)
+        all_headers = dict(headers)
         payload: Any = body
         if isinstance(body, (dict, list)):
             payload = json.dumps(body).encode()
-            sent["Content-Type"] = "application/json"
+            all_headers["Content-Type"] = "application/json"
         elif body is not None:
-            sent["Content-Type"] = "application/x-tar"
+            all_headers["Content-Type"] = "application/x-tar"
         try:
-            connection.request(method, target, payload, sent)
+            connection.request(method, target, payload, all_headers)
         except BrokenPipeError:
             # The Engine may refuse before it has read everything. Its answer says why.
             pass
@@ -237,16 +237,16 @@ class Engine:
         from socket import timeout
 
         if isinstance(error, (FileNotFoundError, ConnectionRefusedError)):
-            why = "is dockerd installed and running? see: systemctl status docker"
+            hint = "is dockerd installed and running? see: systemctl status docker"
         elif isinstance(error, PermissionError):
-            why = "use become, or a user of the group 'docker'"
+            hint = "use become, or a user of the group 'docker'"
         elif isinstance(error, timeout):
             return EngineSilent(
                 f"the Docker Engine at {self.host} did not answer within {self.timeout or 0:g} s"
             )
         else:
-            why = "see: journalctl -u docker"
-        return ModuleFailed(f"cannot connect to the Docker Engine at {self.host}: {error}; {why}")
+            hint = "see: journalctl -u docker"
+        return ModuleFailed(f"cannot connect to the Docker Engine at {self.host}: {error}; {hint}")
 
 
 def segment(name: str) -> str:

@@ -63,7 +63,7 @@ def describe(path: str) -> Dict[str, Any]:
         info = os.lstat(path)
     except OSError:
         return {"state": "absent"}
-    out = {
+    description = {
         "uid": info.st_uid,
         "gid": info.st_gid,
         "owner": user_name(info.st_uid),
@@ -73,13 +73,13 @@ def describe(path: str) -> Dict[str, Any]:
         "state": state_of(path),
     }
     context = selinux.context_of(path)
-    return out if context is None else dict(out, secontext=context)
+    return description if context is None else dict(description, secontext=context)
 
 
 def properties(path: str, info: os.stat_result) -> Dict[str, Any]:
     """Return the properties that ``stat`` and ``find`` have in common."""
     mode = info.st_mode
-    out: Dict[str, Any] = {
+    description: Dict[str, Any] = {
         "path": path,
         "mode": f"{stat.S_IMODE(mode):04o}",
         "isdir": stat.S_ISDIR(mode),
@@ -101,5 +101,5 @@ def properties(path: str, info: os.stat_result) -> Dict[str, Any]:
         "mtime": info.st_mtime,
         "ctime": info.st_ctime,
     }
-    out.update((name, bool(mode & bit)) for name, bit in _BITS)
-    return out
+    description.update((name, bool(mode & bit)) for name, bit in _BITS)
+    return description

@@ -181,33 +181,33 @@ def replace(
     Parameters:
         content: bytes, the path of a file to copy, or an iterable of bytes.
         mode: permission bits. None keeps the current file's, or uses 0666 less the umask.
-        owner: numbers of user and group. -1 keeps the current file's.
+        owner: the user ID and group ID. -1 keeps the current file's.
         check: called with the temporary file's path before the file is replaced.
         unsafe_writes: write in place if the file cannot be replaced.
 
     Raises:
         ModuleFailed: the file cannot be written, or ``check`` fails. The old file is untouched.
     """
-    present = safe_path.status(path)
+    old_status = safe_path.status(path)
     uid, gid = owner
     if mode is None:
-        mode = stat.S_IMODE(present.st_mode) if present else 0o666 & ~umask()
-    if present:
-        uid = present.st_uid if uid == -1 else uid
-        gid = present.st_gid if gid == -1 else gid
+        mode = stat.S_IMODE(old_status.st_mode) if old_status else 0o666 & ~umask()
+    if old_status:
+        uid = old_status.st_uid if uid == -1 else uid
+        gid = old_status.st_gid if gid == -1 else gid
     # Some validators look at a file's suffix. Without a validator, use ".tmp" so that no program
     # mistakes the temporary file for configuration.
     suffix = os.path.splitext(path)[1] if check else ".tmp"
     try:
         with safe_path.pinned_name(path) as name, temporary_files.temporary(
-            _folder_for_temporary(name, unsafe_writes and present is not None), suffix
+            _folder_for_temporary(name, unsafe_writes and old_status is not None), suffix
         ) as (handle, temporary):
             with os.fdopen(handle, "wb") as file:
                 _write(content, file)
                 file.flush()
                 if check:
-                    beside = os.path.dirname(temporary) != FALLBACK_TEMP_FOLDER
-                    folder = os.path.dirname(path) if beside else FALLBACK_TEMP_FOLDER
+                    in_same_folder = os.path.dirname(temporary) != FALLBACK_TEMP_FOLDER
+                    folder = os.path.dirname(path) if in_same_folder else FALLBACK_TEMP_FOLDER
                     check(os.path.join(folder, os.path.basename(temporary)))
                 if (uid, gid) != (-1, -1):
                     os.fchown(file.fileno(), uid, gid)
@@ -271,7 +271,7 @@ def existing_parent(task: ModuleTask, path: str) -> bool:
     In check mode, assume that an earlier task would have created a missing folder.
 
     Raises:
-        ModuleFailed: it does not exist, outside check mode.
+        ModuleFailed: the folder does not exist, and the task is not in check mode.
     """
     folder = os.path.dirname(path) or "."
     if os.path.isdir(folder):
@@ -285,18 +285,18 @@ def existing_parent(task: ModuleTask, path: str) -> bool:
 
 
 MAX_BUILTIN_SHA1_SIZE = 1 << 20
-"""Size up to which Python's own SHA-1 is faster than loading OpenSSL, which takes 5 ms."""
+"""The size up to which Python's own SHA-1 is faster than loading OpenSSL, which takes 5 ms."""
 
 
 def sha1(content: bytes) -> str:
     """Return the hex digest of bytes."""
     if len(content) < MAX_BUILTIN_SHA1_SIZE:
         try:
-            from _sha1 import sha1 as own  # type: ignore[import-not-found]
+            from _sha1 import sha1 as builtin_sha1  # type: ignore[import-not-found]
         except ImportError:  # a Python may be built without it
             pass
         else:
-            return str(own(content).hexdigest())
+            return str(builtin_sha1(content).hexdigest())
     import hashlib
 
     return hashlib.sha1(content).hexdigest()

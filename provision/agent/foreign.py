@@ -48,33 +48,38 @@ _intact: Set[str] = set()
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
-    private = tempfile.mkdtemp(prefix="provision-")
+    private_folder = tempfile.mkdtemp(prefix="provision-")
     temporary = None
     try:
         if task.args["name"] is None:
-            command, stdin = _program(task, private), None
+            command, stdin = _program(task, private_folder), None
         else:
             folder, temporary = _folder(task)
             if folder is None:
                 return {"changed": False, "need_content": True}
-            params = dict(task.args["params"], _ansible_tmpdir=private)
+            params = dict(task.args["params"], _ansible_tmpdir=private_folder)
             command = [sys.executable, folder]
             stdin = json.dumps({"name": task.args["name"], "params": params})
         try:
-            rc, out, err = process.run(command, None, stdin, task.env, None, lambda text: None)
+            rc, stdout, stderr = process.run(
+                command, None, stdin, task.env, None, lambda text: None
+            )
         except OSError as error:
             raise task.fail(
                 "cannot run {}: {}".format(command[0], error.strerror or error), rc=2
             ) from None
     finally:
-        for path in (private, temporary):
+        for path in (private_folder, temporary):
             if path:
                 shutil.rmtree(path, ignore_errors=True)
-    return {"changed": False, "rc": rc, "module_stdout": out, "module_stderr": err}
+    return {"changed": False, "rc": rc, "module_stdout": stdout, "module_stderr": stderr}
 
 
-def _program(task: ModuleTask, private: str) -> List[str]:
-    path, arguments = os.path.join(private, "module"), os.path.join(private, "arguments")
+def _program(task: ModuleTask, private_folder: str) -> List[str]:
+    path, arguments = (
+        os.path.join(private_folder, "module"),
+        os.path.join(private_folder, "arguments"),
+    )
     for name, content, mode in (
         (path, task.blob, 0o700),
         (arguments, task.args["arguments"].encode("utf-8", "surrogateescape"), 0o600),
@@ -88,17 +93,17 @@ def _program(task: ModuleTask, private: str) -> List[str]:
 def _folder(task: ModuleTask) -> Tuple[Optional[str], Optional[str]]:
     """Return the module's folder (None if it must be sent), and any folder to remove later."""
     parent = loader.cache_directory()
-    final = parent and os.path.join(parent, PREFIX + task.args["bundle"])
-    if final and _is_intact(final, task.args["checksum"]):
-        return final, None
+    cache_path = parent and os.path.join(parent, PREFIX + task.args["bundle"])
+    if cache_path and _is_intact(cache_path, task.args["checksum"]):
+        return cache_path, None
     if not task.blob:
         return None, None
-    if parent and final:
+    if parent and cache_path:
         try:
-            loader.install(task.blob, final, task.args["checksum"])
+            loader.install(task.blob, cache_path, task.args["checksum"])
             _prune(parent)
-            if _is_intact(final, task.args["checksum"]):
-                return final, None
+            if _is_intact(cache_path, task.args["checksum"]):
+                return cache_path, None
         except OSError:
             pass
     scratch = loader.unpack_temporary(task.blob)

@@ -59,8 +59,8 @@ class Repository:
 
     def exists(self) -> bool:
         """Return whether dest is a repository of the requested kind."""
-        sign = "config" if self.args["bare"] else ".git"
-        return os.path.exists(os.path.join(self.dest, sign))
+        marker = "config" if self.args["bare"] else ".git"
+        return os.path.exists(os.path.join(self.dest, marker))
 
     def directory(self) -> str:
         """Return the absolute path of git's own files."""
@@ -95,24 +95,28 @@ class Repository:
         return next((commits[name] for name in names if name in commits), None)
 
     def clone(self) -> None:
-        """Clone, and check the version out."""
+        """Clone the repository, and check out the version."""
         args = self.args
         words = ["clone", "--origin", self.remote]
         words += ["--bare"] if args["bare"] else ["--no-checkout"]
         words += ["--reference", args["reference"]] if args["reference"] else []
-        words += [f"--separate-git-dir={args['separate_git_dir']}"] if self._separate() else []
-        named = self.version != "HEAD" and not _SHA.match(self.version)
+        words += (
+            [f"--separate-git-dir={args['separate_git_dir']}"]
+            if self._has_separate_git_dir()
+            else []
+        )
+        is_named_ref = self.version != "HEAD" and not _SHA.match(self.version)
         if args["depth"] and args["depth"] > 0:
             words += ["--depth", str(args["depth"])]
-        if (args["depth"] or args["single_branch"]) and named and self._at_remote():
+        if (args["depth"] or args["single_branch"]) and is_named_ref and self._remote_has_version():
             words += ["--branch", self.version]
         words += ["--single-branch"] if args["single_branch"] else []
         safe_path.make_directories(os.path.dirname(self.dest) or ".")
-        with safe_path.pinned_name(self.dest) as place:
+        with safe_path.pinned_name(self.dest) as pinned_dest:
             try:
-                self.git(*words, "--", self.url, place, inside=False)
+                self.git(*words, "--", self.url, pinned_dest, inside=False)
             except ModuleFailed as error:
-                message = error.message.replace(place, self.dest)
+                message = error.message.replace(pinned_dest, self.dest)
                 raise ModuleFailed(message, **error.result) from None
         if args["bare"] and self.remote != "origin":
             self.git("remote", "add", self.remote, self.url, must_succeed=False)
@@ -121,19 +125,19 @@ class Repository:
         if not args["bare"]:
             self.switch()
 
-    def _separate(self) -> bool:
+    def _has_separate_git_dir(self) -> bool:
         return self.args["separate_git_dir"] is not None
 
-    def _at_remote(self) -> bool:
+    def _remote_has_version(self) -> bool:
         return self.remote_head() is not None
 
     def set_url(self) -> bool:
         """Set the remote's URL to repo, and return whether it has changed."""
-        present = self.git("remote", "get-url", self.remote, must_succeed=False)
-        if present.rc != 0:
+        completed = self.git("remote", "get-url", self.remote, must_succeed=False)
+        if completed.rc != 0:
             self.git("remote", "add", self.remote, self.url)
             return True
-        if _normalize_url(present.stdout) == _normalize_url(self.url):
+        if _normalize_url(completed.stdout) == _normalize_url(self.url):
             return False
         self.git("remote", "set-url", self.remote, self.url)
         return True
@@ -198,7 +202,7 @@ class Repository:
         return before != self.git("submodule", "status", "--recursive").stdout
 
     def verify(self) -> None:
-        """Check that the commit or annotated tag has a good signature of an allowed key."""
+        """Check that the commit or annotated tag has a valid signature from an allowed key."""
         kind = self.git("cat-file", "-t", self.version, must_succeed=False).stdout.strip()
         word = "verify-tag" if kind == "tag" else "verify-commit"
         revision = self.version if kind == "tag" else "HEAD"

@@ -62,13 +62,13 @@ def download(task: ModuleTask, request: Request, path: str) -> Response:
     except (HttpError, HTTPException, timeout) as error:
         raise ModuleFailed(f"cannot fetch {without_password(request.url)}: {error}") from None
     except OSError as error:
-        place = os.path.realpath(path)
+        real_path = os.path.realpath(path)
         raise ModuleFailed(
-            f"cannot store {without_password(request.url)} in {place}: {error}"
+            f"cannot store {without_password(request.url)} in {real_path}: {error}"
         ) from None
     length = response.header("content-length")
-    counted = length.isdigit() and not response.unpacked and request.method != "HEAD"
-    if counted and int(length) != written:
+    can_check_length = length.isdigit() and not response.unpacked and request.method != "HEAD"
+    if can_check_length and int(length) != written:
         raise ModuleFailed(
             f"{without_password(request.url)} was truncated: {written} of {length} bytes"
         )
@@ -78,7 +78,7 @@ def download(task: ModuleTask, request: Request, path: str) -> Response:
 def _copy(task: ModuleTask, response: Response, file: BinaryIO) -> None:
     """Write the body to a file, and report progress once per second."""
     length = response.header("content-length")
-    of = f" of {int(length) / 1e6:.1f}" if length.isdigit() else ""
+    total_text = f" of {int(length) / 1e6:.1f}" if length.isdigit() else ""
     last_report = time.monotonic()
     while True:
         data = response.stream.read(1 << 16)
@@ -87,4 +87,6 @@ def _copy(task: ModuleTask, response: Response, file: BinaryIO) -> None:
         file.write(data)
         if time.monotonic() - last_report >= 1:
             last_report = time.monotonic()
-            task.emit(f"{file.tell() / 1e6:.1f}{of} MB of {without_password(response.url)}\n")
+            task.emit(
+                f"{file.tell() / 1e6:.1f}{total_text} MB of {without_password(response.url)}\n"
+            )

@@ -90,14 +90,14 @@ def _credentials(request: Request) -> Tuple[str, Optional[str], Optional[str]]:
     if username is None and parts.username is not None:
         username = urllib.parse.unquote(parts.username)
         password = urllib.parse.unquote(parts.password or "")
-    given = any(name.lower() == "authorization" for name in request.headers)
-    if username is None and request.use_netrc and not given and parts.hostname:
+    has_auth_header = any(name.lower() == "authorization" for name in request.headers)
+    if username is None and request.use_netrc and not has_auth_header and parts.hostname:
         username, password = _netrc(parts.hostname)
     return without_password(request.url), username, password
 
 
 def _netrc(host: str) -> Tuple[Optional[str], Optional[str]]:
-    import netrc  # only needed where there is such a file
+    import netrc  # deferred, because not every request needs it
 
     path = os.environ.get("NETRC") or os.path.expanduser("~/.netrc")
     if not os.path.isfile(path):
@@ -120,8 +120,8 @@ def _proxies(task: ModuleTask, request: Request, url: str) -> Dict[str, str]:
         if name.lower().endswith("_proxy") and value
     }
     host = urllib.parse.urlsplit(url).hostname or ""
-    no = proxies.pop("no", "")
-    if no and urllib.request.proxy_bypass_environment(host, {"no": no}):  # type: ignore[attr-defined]
+    no_proxy = proxies.pop("no", "")
+    if no_proxy and urllib.request.proxy_bypass_environment(host, {"no": no_proxy}):  # type: ignore[attr-defined]
         return {}
     return proxies
 
@@ -138,8 +138,8 @@ def _reason(error: Any, request: Request) -> str:
         host = urllib.parse.urlsplit(request.url).hostname
         return f"the name {host} cannot be resolved: {error.strerror}"
     if isinstance(error, OSError) and error.strerror:
-        where = request.unix_socket or urllib.parse.urlsplit(without_password(request.url)).netloc
-        return f"{error.strerror} ({where})"
+        address = request.unix_socket or urllib.parse.urlsplit(without_password(request.url)).netloc
+        return f"{error.strerror} ({address})"
     return str(error) or type(error).__name__
 
 
@@ -181,7 +181,7 @@ class Redirects(urllib.request.HTTPRedirectHandler):
 
 
 class TlsHandler(urllib.request.HTTPSHandler):
-    """Handles HTTPS with a context that is created for the first such request.
+    """Handle HTTPS, and create the TLS context only when a request needs it.
 
     Loading the CA certificates takes 35 ms, and plain HTTP requests do not need them.
     """

@@ -30,12 +30,12 @@ class IncomingContent:
 
     def __init__(self, size: int) -> None:
         self.size = size
-        self._left = size
+        self._remaining_bytes = size
         self._chunks: queue.SimpleQueue[Any] = queue.SimpleQueue()
-        self._room: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._free_slots: queue.SimpleQueue[Any] = queue.SimpleQueue()
         for _ in range(MAX_WAITING_CHUNKS):
-            self._room.put(None)
-        self._unwanted = False
+            self._free_slots.put(None)
+        self._dropped = False
 
     def feed(self, chunk: bytes, waiting: Callable[[], None], quiet: float = STALL_SECONDS) -> None:
         """Add the next bytes. Block while too many chunks are waiting.
@@ -43,32 +43,32 @@ class IncomingContent:
         Parameters:
             waiting: called every ``quiet`` seconds while this call blocks.
         """
-        while not self._unwanted:
+        while not self._dropped:
             try:
-                self._room.get(timeout=quiet)
+                self._free_slots.get(timeout=quiet)
             except queue.Empty:
                 waiting()
             else:
                 break
-        if not self._unwanted:
+        if not self._dropped:
             self._chunks.put(chunk)
 
     def drop(self) -> None:
         """Discard the unread content after the module has ended."""
-        self._unwanted = True
-        self._room.put(None)
+        self._dropped = True
+        self._free_slots.put(None)
         self._chunks = queue.SimpleQueue()
 
     def __iter__(self) -> Iterator[bytes]:
-        while self._left:
+        while self._remaining_bytes:
             chunk = self._chunks.get()
-            self._room.put(None)
-            self._left -= len(chunk)
+            self._free_slots.put(None)
+            self._remaining_bytes -= len(chunk)
             yield chunk
 
     def whole(self) -> bytes:
         """Return everything that has not been read yet."""
-        file = io.BytesIO()  # joining pieces would hold everything twice
+        file = io.BytesIO()  # joining the chunks would need twice the memory
         for chunk in self:
             file.write(chunk)
         return file.getvalue()

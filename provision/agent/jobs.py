@@ -16,7 +16,7 @@ from provision.agent import safe_path
 
 
 def start(directory: str, work: Callable[[], Dict[str, Any]]) -> Dict[str, Any]:
-    """Run ``work`` in a separate process, and return what the task registers.
+    """Run ``work`` in a separate process, and return the result that the task registers.
 
     Parameters:
         directory: the folder for the result's file. It is created if necessary.
@@ -31,12 +31,12 @@ def start(directory: str, work: Callable[[], Dict[str, Any]]) -> Dict[str, Any]:
     number = int.from_bytes(os.urandom(8), "big") % 10**12
     jid = f"j{number}.{os.getpid()}"
     path = os.path.join(folder, jid)
-    begun = {"started": True, "finished": False, "ansible_job_id": jid}
-    _write(path, begun)
+    initial_result = {"started": True, "finished": False, "ansible_job_id": jid}
+    _write(path, initial_result)
     child = os.fork()
     if child:
         os.waitpid(child, 0)
-        return dict(begun, results_file=path, changed=True)
+        return dict(initial_result, results_file=path, changed=True)
     status = 1
     try:
         os.setsid()
@@ -55,7 +55,7 @@ def _detach() -> None:
         if int(name) > 2:
             try:
                 os.close(int(name))
-            except OSError:  # the descriptor that listed them
+            except OSError:  # the descriptor that listdir used is already closed
                 pass
     for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
         signal.signal(number, signal.SIG_DFL)
@@ -64,8 +64,8 @@ def _detach() -> None:
 def _write(path: str, result: Dict[str, Any]) -> None:
     """Write the file atomically. Only its owner can read it, since results may hold secrets."""
     with safe_path.pinned_name(path) as name:
-        unfinished = name + ".tmp"
-        number = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with os.fdopen(number, "w", encoding="utf-8", errors="surrogateescape") as file:
+        temporary = name + ".tmp"
+        handle = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        with os.fdopen(handle, "w", encoding="utf-8", errors="surrogateescape") as file:
             json.dump(result, file)
-        os.rename(unfinished, name)
+        os.rename(temporary, name)

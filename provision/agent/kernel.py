@@ -19,7 +19,7 @@ class Feature(NamedTuple):
     Parameters:
         module: the kernel module that provides it.
         option: the kernel's build option for it.
-        purposes: what needs it.
+        purposes: the things that need it.
         instead: the workaround if it is missing.
     """
 
@@ -54,7 +54,7 @@ FEATURES = (
 
 
 def unsupported(features: Iterable[Feature]) -> str:
-    """Return what does not work without some features, such as "A, B or C"."""
+    """Return the things that need these features, as text such as "A, B or C"."""
     purposes = list(dict.fromkeys(text for feature in features for text in feature.purposes))
     return " or ".join(filter(None, [", ".join(purposes[:-1]), purposes[-1]]))
 
@@ -72,8 +72,8 @@ def has_feature(feature: Feature, root: str = "/", release: Optional[str] = None
         any(line.split()[:1] == [module] for line in _lines(root, "proc/modules"))
         or any(line.split()[-1:] == [module] for line in _lines(root, "proc/filesystems"))
         or os.path.isdir(os.path.join(root, "sys/module", module))
-        or _lists(_lines(root, modules, "modules.builtin"), module)
-        or _lists(_lines(root, modules, "modules.dep"), module)
+        or _lists_module(_lines(root, modules, "modules.builtin"), module)
+        or _lists_module(_lines(root, modules, "modules.dep"), module)
         or any(feature.option + "=y" in config for config in _configs(root, release))
     )
 
@@ -86,12 +86,12 @@ def missing_features(root: str = "/", release: Optional[str] = None) -> List[Fea
     """
     release = release or platform.release()
     configs = [config for config in _configs(root, release) if config]
-    listed = bool(_lines(root, "lib/modules", release, "modules.dep"))
+    has_module_list = bool(_lines(root, "lib/modules", release, "modules.dep"))
     return [
         feature
         for feature in FEATURES
         if not has_feature(feature, root, release)
-        and (listed or any(feature.option + "=m" not in config for config in configs))
+        and (has_module_list or any(feature.option + "=m" not in config for config in configs))
     ]
 
 
@@ -133,7 +133,7 @@ def _lines(*parts: str) -> List[str]:
     return content.decode(errors="replace").splitlines()
 
 
-def _lists(listing: List[str], module: str) -> bool:
+def _lists_module(listing: List[str], module: str) -> bool:
     """Return whether modules.builtin or modules.dep lists MODULE.ko; "-" and "_" are equal."""
     return any(
         os.path.basename(line.partition(":")[0]).partition(".ko")[0].replace("-", "_") == module
@@ -164,12 +164,14 @@ def service_hints(spec: Mapping[str, Any]) -> List[str]:
     """
     endpoint = spec.get("EndpointSpec") or {}
     ports = endpoint.get("Ports") or ()
-    meshed = [port for port in ports if port.get("PublishMode", "ingress") == "ingress"]
-    if not meshed or not _lacks("IPVS"):
+    ingress_ports = [port for port in ports if port.get("PublishMode", "ingress") == "ingress"]
+    if not ingress_ports or not _lacks("IPVS"):
         return []
-    named = ", ".join(str(port.get("PublishedPort") or port.get("TargetPort")) for port in meshed)
+    port_list = ", ".join(
+        str(port.get("PublishedPort") or port.get("TargetPort")) for port in ingress_ports
+    )
     hint = (
-        f"this node's kernel lacks IPVS: ports published in mode ingress ({named}) do not "
+        f"this node's kernel lacks IPVS: ports published in mode ingress ({port_list}) do not "
         "answer; use mode `host` with endpoint mode `dnsrr`, or boot another kernel"
     )
     return [hint]

@@ -1,10 +1,10 @@
 """Find or install the agent's code on a node, and start it. Runs as ``python -c``.
 
-Its source text is sent at each start, so it is short. A one-line check runs first and reports
+This file is sent at each start, so keep it short. A one-line check runs first and reports
 a Python that is too old (see provision.transport.payload).
 
-Its two arguments are the hash of the payload and the checksum of the files. It answers on stdout
-with one line, ``MAGIC status detail``:
+The loader's two arguments are the hash of the payload and the checksum of the files. It
+answers on stdout with one line, ``MAGIC status detail``:
 
     have          the code is here and imported; frames follow
     need          send the payload: its length (8 bytes, big-endian), then the zip;
@@ -12,9 +12,9 @@ with one line, ``MAGIC status detail``:
     old 3.5       this Python is too old
     error text    the code can neither be cached nor kept in a temporary directory
 
-The cache is ``~/.cache/provision/agent-HASH/``. Only the user can access it. It is unpacked, so
-that Python can store byte code. Each directory is renamed into place atomically. The content is
-checked at each start, because a node that lost power may have empty files.
+The cache is ``~/.cache/provision/agent-HASH/``. Only the user can access it. The payload is
+unpacked, so that Python can store byte code. Each directory is renamed into place atomically. The
+content is checked at each start, because a node that lost power may have empty files.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def is_intact(path: str, expected: str) -> bool:
 
 
 def cache_directory() -> Optional[str]:
-    """Return ~/.cache/provision, or None if it cannot exist."""
+    """Return ~/.cache/provision, or None if it cannot be created or is not private."""
     import pwd
 
     try:
@@ -74,7 +74,7 @@ def cache_directory() -> Optional[str]:
     path = os.path.join(home, ".cache", "provision")
     try:
         os.makedirs(path, 0o700)
-    except OSError:  # it exists, or cannot exist
+    except OSError:  # it already exists, or cannot be created
         pass
     return path if is_private(path, 0o022) else None
 
@@ -82,16 +82,16 @@ def cache_directory() -> Optional[str]:
 def receive() -> bytes:
     """Read the payload from stdin, and nothing after it, because frames follow."""
 
-    def exactly(size: int) -> bytes:
+    def read_exactly(size: int) -> bytes:
         data = b""
         while len(data) < size:
-            more = os.read(0, min(size - len(data), 1 << 20))
-            if not more:
+            chunk = os.read(0, min(size - len(data), 1 << 20))
+            if not chunk:
                 os._exit(0)
-            data += more
+            data += chunk
         return data
 
-    return exactly(int.from_bytes(exactly(8), "big"))
+    return read_exactly(int.from_bytes(read_exactly(8), "big"))
 
 
 def unpack(data: bytes, parent: Optional[str]) -> str:
@@ -142,9 +142,9 @@ def prune(parent: str) -> None:
         except OSError:
             pass
     count = 0
-    for used, name in sorted(payloads, reverse=True):
+    for last_used, name in sorted(payloads, reverse=True):
         count += name.startswith("agent-")
-        if used < time.time() - IN_USE_SECONDS and (
+        if last_used < time.time() - IN_USE_SECONDS and (
             count > MAX_OLD_PAYLOADS or name.startswith("tmp-agent-")
         ):
             remove(os.path.join(parent, name))
@@ -164,20 +164,20 @@ def unpack_temporary(data: bytes) -> str:
 def load(name: str, expected: str) -> Tuple[str, Optional[str]]:
     """Return the directory with the code, and the directory to remove at the end, if any."""
     parent = cache_directory()
-    final = parent and os.path.join(parent, "agent-" + name)
-    if final and is_intact(final, expected):
+    cache_path = parent and os.path.join(parent, "agent-" + name)
+    if cache_path and is_intact(cache_path, expected):
         try:
-            os.utime(final, None)
+            os.utime(cache_path, None)
         except OSError:
             pass
-        return final, None
+        return cache_path, None
     send_status("need")
     data = receive()
-    if final:
+    if cache_path:
         try:
-            install(data, final, expected)
-            if is_intact(final, expected):
-                return final, None
+            install(data, cache_path, expected)
+            if is_intact(cache_path, expected):
+                return cache_path, None
         except OSError:
             pass
     path = unpack_temporary(data)

@@ -1,4 +1,4 @@
-"""Serve requests of the controller, one after another, until the channel closes.
+"""Serve the controller's requests, one after another, until the channel closes.
 
 A thread reads frames in advance. This way, the agent answers pings and notices the end of the
 channel while a module runs. The main thread runs modules, because signals can interrupt it.
@@ -45,8 +45,8 @@ class Outbox:
         self._channel = channel
         self._on_closed = on_closed
         self._lock = threading.Lock()
-        self._waiting = bytearray()
-        self._waits = threading.Event()
+        self._buffer = bytearray()
+        self._flush_needed = threading.Event()
         threading.Thread(target=self._flush, daemon=True).start()
 
     def send(self, frame: bytes, more: bool = False) -> None:
@@ -56,26 +56,26 @@ class Outbox:
             more: another frame follows soon, so this one may wait for it.
         """
         with self._lock:
-            if len(self._waiting) + len(frame) >= FLUSH_SIZE:
+            if len(self._buffer) + len(frame) >= FLUSH_SIZE:
                 self._write()
                 self._write_out(memoryview(frame))
                 return
-            self._waiting += frame
+            self._buffer += frame
             if more:
-                self._waits.set()
+                self._flush_needed.set()
             else:
                 self._write()
 
     def _flush(self) -> None:
         while True:
-            self._waits.wait()
+            self._flush_needed.wait()
             time.sleep(FLUSH_DELAY)
-            self._waits.clear()
+            self._flush_needed.clear()
             with self._lock:
                 self._write()
 
     def _write(self) -> None:
-        frames, self._waiting = self._waiting, bytearray()
+        frames, self._buffer = self._buffer, bytearray()
         self._write_out(memoryview(frames))
 
     def _write_out(self, data: memoryview) -> None:
@@ -97,11 +97,11 @@ Blob = Union[bytes, IncomingContent]
 
 
 class TaskTimeout(BaseException):
-    """Raised in a module at its timeout. Not an Exception, so that modules do not catch it."""
+    """Raised in a module at its timeout. It is not an Exception, so modules do not catch it."""
 
 
 class Alarm:
-    """Interrupts the running module, but never in the middle of a frame."""
+    """Interrupt the running module, but never in the middle of a frame."""
 
     def __init__(self) -> None:
         self._is_deferred = False
@@ -219,7 +219,7 @@ class Agent:
                 with self._alarm.deferred():
                     self.send({"id": number, "output": text})
 
-        began = time.monotonic()
+        start_time = time.monotonic()
         try:
             if "job_directory" in message:
                 reply, data = begin_job(message, blob), b""
@@ -227,7 +227,7 @@ class Agent:
                 reply, data = execute(message, blob, emit)
             if chain is not None and failed(reply):
                 self._broken_chains.append(chain)
-            seconds = round(time.monotonic() - began, 6)
+            seconds = round(time.monotonic() - start_time, 6)
             more = not self._queue.empty()
             self.send(dict(reply, id=number, seconds=seconds), data, more)
         except (TypeError, ValueError, RecursionError, protocol.FrameError) as error:
@@ -333,7 +333,7 @@ def _run_module(
 
 @contextlib.contextmanager
 def _open_files_limit(limit: int) -> Iterator[None]:
-    """Set the soft limit of open files, at most to the hard limit, until the block ends."""
+    """Set the soft limit of open files, capped at the hard limit, until the block ends."""
     import resource  # few tasks need it
 
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -351,7 +351,7 @@ def _error(kind: str, message: str, **more: Any) -> Dict[str, Any]:
 
 
 def claim_stdio() -> Tuple[int, int]:
-    """Keep stdin and stdout for frames. Other reads and writes go to /dev/null."""
+    """Reserve stdin and stdout for frames. Other reads and writes go to /dev/null."""
     requests, replies = os.dup(0), os.dup(1)
     null = os.open(os.devnull, os.O_RDWR)
     for number in (0, 1, 2):

@@ -28,14 +28,14 @@ def encode(fields: Any, read: Callable[[str], bytes]) -> Tuple[bytes, str]:
     if not isinstance(fields, Mapping):
         raise ModuleFailed("body has to be a dictionary of fields with body_format=form-multipart")
     boundary = uuid4().hex
-    out: List[bytes] = []
+    lines: List[bytes] = []
     for name, value in fields.items():
-        several = value if isinstance(value, list) else [value]
-        for item in several:
+        items = value if isinstance(value, list) else [value]
+        for item in items:
             head, content = _part(str(name), item, read)
-            out += [b"--" + boundary.encode(), *head, b"", content]
-    out += [b"--" + boundary.encode() + b"--", b""]
-    return b"\r\n".join(out), f"multipart/form-data; boundary={boundary}"
+            lines += [b"--" + boundary.encode(), *head, b"", content]
+    lines += [b"--" + boundary.encode() + b"--", b""]
+    return b"\r\n".join(lines), f"multipart/form-data; boundary={boundary}"
 
 
 def _part(name: str, value: Any, read: Callable[[str], bytes]) -> Tuple[List[bytes], bytes]:

@@ -83,12 +83,12 @@ def missing_accounts(args: Mapping[str, Any]) -> List[str]:
 
 
 def ids(args: Mapping[str, Any]) -> Tuple[int, int]:
-    """Return the numbers of ``owner`` and ``group`` for files.replace; -1 if not given.
+    """Return the IDs of ``owner`` and ``group`` for files.replace, with -1 for an unset one.
 
     Raises:
         ModuleFailed: there is no such user or group.
     """
-    uid, gid = _wanted_ids(args)
+    uid, gid = _requested_ids(args)
     if uid is None:
         raise ModuleFailed(f"there is no user '{args['owner']}' to own the file")
     if gid is None:
@@ -96,8 +96,8 @@ def ids(args: Mapping[str, Any]) -> Tuple[int, int]:
     return uid, gid
 
 
-def _wanted_ids(args: Mapping[str, Any]) -> Tuple[Optional[int], Optional[int]]:
-    """Return the same as ``ids``, with None for what does not exist."""
+def _requested_ids(args: Mapping[str, Any]) -> Tuple[Optional[int], Optional[int]]:
+    """Return the same as ``ids``, with None for a user or group that does not exist."""
     owner, group = args.get("owner"), args.get("group")
     return (
         -1 if owner in (None, "") else user_id(str(owner)),
@@ -109,8 +109,8 @@ def new_mode(args: Mapping[str, Any], path: str) -> Optional[int]:
     """Return the mode for a regular file that is about to be written, or None if none is given."""
     if args.get("mode") in (None, ""):
         return None
-    present = safe_path.status(path)
-    current = stat.S_IMODE(present.st_mode) if present else 0o666 & ~files.umask()
+    info = safe_path.status(path)
+    current = stat.S_IMODE(info.st_mode) if info else 0o666 & ~files.umask()
     return modes.parse_mode(args["mode"], current)
 
 
@@ -218,7 +218,7 @@ def _apply_owner(
     before: Dict[str, Any],
     after: Dict[str, Any],
 ) -> None:
-    uid, gid = _wanted_ids(args) if check else ids(args)
+    uid, gid = _requested_ids(args) if check else ids(args)
     if uid not in (-1, info.st_uid):
         before["owner"], after["owner"] = info.st_uid, args["owner"] if uid is None else uid
     if gid not in (-1, info.st_gid):
@@ -239,12 +239,12 @@ def _apply_mode(
     # Symbolic links have no mode of their own on Linux.
     if args.get("mode") in (None, "") or stat.S_ISLNK(info.st_mode):
         return
-    present = stat.S_IMODE(info.st_mode)
-    bits = modes.parse_mode(args["mode"], present, stat.S_ISDIR(info.st_mode))
-    if bits != present:
-        before["mode"], after["mode"] = f"{present:04o}", f"{bits:04o}"
+    current_mode = stat.S_IMODE(info.st_mode)
+    bits = modes.parse_mode(args["mode"], current_mode, stat.S_ISDIR(info.st_mode))
+    if bits != current_mode:
+        before["mode"], after["mode"] = f"{current_mode:04o}", f"{bits:04o}"
     # chown clears set-id bits, so the mode has to be set again afterwards.
-    if not check and (bits != present or (after and bits & 0o6000)):
+    if not check and (bits != current_mode or (after and bits & 0o6000)):
         os.chmod(path, bits)
 
 
@@ -259,10 +259,10 @@ def _apply_context(
 ) -> None:
     if all(args.get(name) in (None, "") for name in selinux.PARTS):
         return
-    present = selinux.context_of(path, follow)
-    context = selinux.requested_context(name, args, present)
-    if context is not None and context != present:
-        before["secontext"], after["secontext"] = present, context
+    current_context = selinux.context_of(path, follow)
+    context = selinux.requested_context(name, args, current_context)
+    if context is not None and context != current_context:
+        before["secontext"], after["secontext"] = current_context, context
         if not check:
             selinux.change(path, context, follow)
 
@@ -282,10 +282,10 @@ def _apply_flags(
         return
     # lsattr and chattr do not follow links, and a pinned path is a link.
     with safe_path.pinned_name(os.path.realpath(path)) as file:
-        present = flags_of(file) or ""
-        requested = wanted_flags(text, present)
-        if set(requested) != set(present):
-            before["attributes"], after["attributes"] = present, text
+        current_flags = flags_of(file) or ""
+        requested = wanted_flags(text, current_flags)
+        if set(requested) != set(current_flags):
+            before["attributes"], after["attributes"] = current_flags, text
             if not check:
                 try:
                     change_flags(file, text)
@@ -297,7 +297,7 @@ FLAGS_CHANGE = re.compile(r"^([-+=]?)([A-Za-z]*)$")
 
 
 def flags_of(path: str) -> Optional[str]:
-    """Return the letters of lsattr(1), or None if the file system or the program lacks support."""
+    """Return the flags of a path, or None if lsattr(1) is missing or cannot read them."""
     output = _run_program(["lsattr", "-d", "--", path])
     return output.split()[0].replace("-", "") if output else None
 
@@ -310,7 +310,7 @@ def wanted_flags(text: str, present: str) -> str:
     """
     match = FLAGS_CHANGE.match(text)
     if not match:
-        raise ModuleFailed(f"attributes '{text}' is not one of +, - or = and letters of chattr(1)")
+        raise ModuleFailed(f"attributes '{text}' is not +, - or = followed by chattr(1) flags")
     operator, letters = match.groups()
     if operator == "+":
         return present + "".join(letter for letter in letters if letter not in present)

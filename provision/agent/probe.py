@@ -18,23 +18,24 @@ from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
 TIMEOUT = 5.0
-"""Seconds for a connection, and for each answer."""
+"""The timeout in seconds for connecting, and for each answer."""
 
 
 def open_port(address: str, port: int, path: str) -> Dict[str, Any]:
     """Send an HTTP request without a client certificate. Use TLS if the port supports it.
 
     Returns:
-        ``closed`` or ``error`` if there is no connection; else whether the port is ``open`` to such
-        clients, and the remaining ``days`` and the ``names`` of its certificate, if it has one.
+        ``closed`` or ``error`` if the connection fails. Otherwise, ``open`` tells whether the port
+        serves such clients. If it has a certificate, ``days`` is its remaining lifetime and
+        ``names`` lists its subject alternative names.
     """
-    shown: List[bytes] = []
+    certificates: List[bytes] = []
 
     def is_answered(tls: bool) -> bool:
         with socket.create_connection((address, port), timeout=TIMEOUT) as plain:
             sock = context.wrap_socket(plain) if tls else plain
             if isinstance(sock, ssl.SSLSocket):
-                shown.append(sock.getpeercert(True) or b"")
+                certificates.append(sock.getpeercert(True) or b"")
             sock.sendall(b"GET %s HTTP/1.0\r\n\r\n" % path.encode())
             answer = sock.recv(64)
             return answer.startswith(b"HTTP/1") and b" 200 " in answer
@@ -47,17 +48,17 @@ def open_port(address: str, port: int, path: str) -> Dict[str, Any]:
         try:
             result["open"] = is_answered(tls=True)
         except ssl.SSLError as error:
-            refused = bool(shown) or "ALERT" in str(error)
+            refused = bool(certificates) or "ALERT" in str(error)
             result["open"] = not refused and is_answered(tls=False)
     except ConnectionRefusedError:
         return {"closed": True}
     except OSError as error:
         result["error"] = str(error)
-    if shown:
+    if certificates:
         with tempfile.NamedTemporaryFile("w") as file:
-            file.write(ssl.DER_cert_to_PEM_cert(shown[0]))
+            file.write(ssl.DER_cert_to_PEM_cert(certificates[0]))
             file.flush()
-            certificate = _decoded(file.name)
+            certificate = _decode_certificate(file.name)
         result["days"] = _days_until(certificate["notAfter"])
         result["names"] = [value for _, value in certificate.get("subjectAltName", ())]
     return result
@@ -65,13 +66,13 @@ def open_port(address: str, port: int, path: str) -> Dict[str, Any]:
 
 def validity(path: str) -> List[float]:
     """Return the remaining and the total lifetime of a certificate in a PEM file, in days."""
-    os.stat(path)  # for a better error message than that of ssl
-    certificate = _decoded(path)
+    os.stat(path)  # raises a clearer error than ssl does
+    certificate = _decode_certificate(path)
     remaining = _days_until(certificate["notAfter"])
     return [remaining, remaining - _days_until(certificate["notBefore"])]
 
 
-def _decoded(path: str) -> Dict[str, Any]:
+def _decode_certificate(path: str) -> Dict[str, Any]:
     # CPython's own tests read certificates from files this way.
     decode: Callable[[str], Dict[str, Any]] = ssl._ssl._test_decode_cert  # type: ignore[attr-defined]
     return decode(path)
@@ -103,7 +104,7 @@ def answers_plain_rpc(address: str, port: int) -> bool:
 def consul_addresses(name: str) -> List[str]:
     """Return the IPv4 addresses of a name, from the DNS port of the node's own Consul agent.
 
-    It sends one query over TCP (RFC 1035), because nodes may not have dig.
+    This function sends the query itself over TCP (RFC 1035), because nodes may not have dig.
     """
     labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split(".")) + b"\0"
     query = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + labels + struct.pack("!2H", 1, 1)
@@ -112,16 +113,16 @@ def consul_addresses(name: str) -> List[str]:
         with sock.makefile("rb") as file:
             data = file.read(*struct.unpack("!H", file.read(2)))
     addresses = []
-    at = len(query)
+    offset = len(query)
     for _ in range(*struct.unpack("!H", data[6:8])):
-        while data[at] and data[at] < 192:  # a label, not a pointer to an earlier name
-            at += data[at] + 1
-        at += 2 if data[at] >= 192 else 1
-        kind, _, _, size = struct.unpack("!2HIH", data[at : at + 10])
-        at += 10
+        while data[offset] and data[offset] < 192:  # a label, not a pointer to an earlier name
+            offset += data[offset] + 1
+        offset += 2 if data[offset] >= 192 else 1
+        kind, _, _, size = struct.unpack("!2HIH", data[offset : offset + 10])
+        offset += 10
         if kind == 1:
-            addresses.append(socket.inet_ntoa(data[at : at + size]))
-        at += size
+            addresses.append(socket.inet_ntoa(data[offset : offset + size]))
+        offset += size
     return addresses
 
 
@@ -132,9 +133,9 @@ PROBES: Dict[str, Callable[..., Any]] = {
 
 SPEC = Spec(
     name="probe",
-    summary="Answer a question of a cluster check.",
+    summary="Run a probe for a cluster check.",
     params=(
-        Param("function", "Its name in this module.", required=True, choices=tuple(PROBES)),
+        Param("function", "The probe to run.", required=True, choices=tuple(PROBES)),
         Param("arguments", "Its arguments.", type="list", required=True),
     ),
     returns=(("answer", "the function's return value"),),

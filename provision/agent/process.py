@@ -12,9 +12,9 @@ from typing import Callable, Dict, Iterator, List, Mapping, Optional, Set, Tuple
 
 CHUNK = 65536
 POLL_FIRST, POLL_LAST = 0.01, 0.2
-"""Seconds between checks whether the program has ended while its pipes stay open."""
+"""The first and the longest interval, in seconds, for polling whether the program has exited."""
 DRAIN_TIMEOUT = 0.05
-"""Seconds without output after which the pipes of an ended program are abandoned.
+"""Seconds without output after which the pipes of a program that has exited are closed.
 
 A background process may keep them open.
 """
@@ -61,7 +61,7 @@ def run(
         _running.add(child.pid)
     try:
         name = command if isinstance(command, str) else " ".join(command)
-        out, err = _communicate(child, b"" if stdin is None else stdin.encode(), emit, name)
+        stdout, stderr = _communicate(child, b"" if stdin is None else stdin.encode(), emit, name)
         child.wait()
     except BaseException:
         kill_tree(child.pid)
@@ -73,11 +73,11 @@ def run(
         for pipe in (child.stdin, child.stdout, child.stderr):
             if pipe is not None:
                 pipe.close()
-    return child.returncode, out.text(), err.text()
+    return child.returncode, stdout.text(), stderr.text()
 
 
 class _Capture:
-    """One output stream. Keeps everything, and passes on whole lines."""
+    """A buffer for one output stream that also passes each complete line to ``emit``."""
 
     def __init__(self, emit: Callable[[str], None]) -> None:
         self.emit = emit
@@ -172,7 +172,7 @@ def kill_all(closing: bool = False) -> None:
 
 def kill_tree(pid: int) -> None:
     """Kill a program's process group, and its descendants in other groups."""
-    descendants = list(_descendants(pid))  # killing it would reparent them
+    descendants = list(_descendants(pid))  # list them first: killing the parent reparents them
     kill_group(pid)
     _kill(descendants)
 

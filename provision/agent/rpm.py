@@ -16,7 +16,7 @@ _ROW = re.compile(
 
 
 class Package(NamedTuple):
-    """One installed package. ``epoch`` is "0" where it has none."""
+    """One installed package. ``epoch`` is "0" if the package has none."""
 
     name: str
     epoch: str
@@ -40,7 +40,7 @@ class Package(NamedTuple):
 
 
 def installed(task: ModuleTask, root: str = "/") -> List[Package]:
-    """Return the installed packages. Raises ModuleFailed where there is no rpm."""
+    """Return the installed packages. Raises ModuleFailed if rpm is not installed."""
     command = ["rpm", "--root", root, "-qa", "--qf", _FORMAT]
     rows = task.run(command, must_succeed=True).stdout.splitlines()
     packages = (Package(*row.split("|")) for row in rows if row.count("|") == 4)
@@ -54,10 +54,10 @@ def parse_transaction(output: str, present: List[Package]) -> Tuple[List[str], L
     Returns:
         The packages that it would install, and those that it would remove.
     """
-    old: Dict[Tuple[str, str], List[str]] = {}
+    installed_versions: Dict[Tuple[str, str], List[str]] = {}
     for package in present:
-        old.setdefault((package.name, package.arch), []).append(str(package))
-    new, removed = [], []
+        installed_versions.setdefault((package.name, package.arch), []).append(str(package))
+    added, removed = [], []
     table = output.partition("\nTransaction Summary")[0]
     parts = _SECTION.split(table)
     for section, text in zip(parts[1::2], parts[2::2]):
@@ -67,7 +67,7 @@ def parse_transaction(output: str, present: List[Package]) -> Tuple[List[str], L
             if section == "Remov":
                 removed.append(f"{name}-{version}.{arch}")
                 continue
-            new.append(f"{name}-{version}.{arch}")
+            added.append(f"{name}-{version}.{arch}")
             if section != "Install":
-                removed += old.get((name, arch), [])
-    return new, removed
+                removed += installed_versions.get((name, arch), [])
+    return added, removed

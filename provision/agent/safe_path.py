@@ -22,12 +22,12 @@ from typing import Iterator, List, Optional
 from provision.agent.task import ModuleFailed
 
 MAX_LINKS = 40
-"""The most links that one path may contain, as in the kernel."""
+"""The maximum number of links that one path may contain, as in the kernel."""
 
 
 @contextlib.contextmanager
 def pinned(path: str, follow: bool = True) -> Iterator[str]:
-    """Open a file or directory, and yield a path that leads to it, also for child processes.
+    """Open a file or directory, and yield a path to it that child processes can use too.
 
     Parameters:
         follow: follow a link at ``path`` itself. Links in its directories are always followed.
@@ -60,7 +60,7 @@ def pinned_name(path: str) -> Iterator[str]:
 
 
 def status(path: str) -> Optional[os.stat_result]:
-    """Return the same as os.stat, or None if there is no file or only another user's link to it."""
+    """Return the result of os.stat, or None if the file is missing or the path is unsafe."""
     try:
         with pinned(path) as file:
             return os.stat(file)
@@ -72,7 +72,7 @@ def resolve(path: str) -> str:
     """Return the path without symbolic links, as os.path.realpath does.
 
     Raises:
-        ModuleFailed: it contains another user's link.
+        ModuleFailed: the path contains another user's link.
     """
     path = os.path.join(os.getcwd(), path)
     for _ in range(MAX_LINKS):
@@ -133,7 +133,7 @@ def remove(path: str) -> None:
 
 def _open(path: str, follow: bool) -> int:
     handle = os.open(path, os.O_PATH | (0 if follow else os.O_NOFOLLOW))
-    # The kernel's path has no links. If it equals the given path, that has none either.
+    # The kernel reports a path without links. If the given path equals it, no link was followed.
     if os.readlink(f"/proc/self/fd/{handle}") == os.path.abspath(path):
         return handle
     os.close(handle)
@@ -149,35 +149,35 @@ def _walk(start: int, path: str, follow: bool, links: int) -> int:
     if links > MAX_LINKS:
         raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), path)
     names = [name for name in path.split("/") if name not in ("", ".")]
-    opened: List[int] = [os.open("/", os.O_PATH) if path.startswith("/") else os.dup(start)]
-    foreign: Optional[int] = None  # the last link of another user that was followed
+    handles: List[int] = [os.open("/", os.O_PATH) if path.startswith("/") else os.dup(start)]
+    foreign_link: Optional[int] = None  # the last link of another user that was followed
     try:
         for number, name in enumerate(names, 1):
-            folder = opened[-1]
-            opened.append(os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder))
-            info = os.fstat(opened[-1])
-            if name == ".." and foreign and os.fstat(foreign).st_uid != info.st_uid:
-                raise _refusal(foreign)
+            folder = handles[-1]
+            handles.append(os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder))
+            info = os.fstat(handles[-1])
+            if name == ".." and foreign_link and os.fstat(foreign_link).st_uid != info.st_uid:
+                raise _refusal(foreign_link)
             if not stat.S_ISLNK(info.st_mode) or (number == len(names) and not follow):
                 continue
-            link = opened[-1]
+            link = handles[-1]
             if info.st_dev == os.stat("/proc").st_dev:
                 # The text of links such as /proc/1/root does not tell where they lead.
-                opened.append(os.open(name, os.O_PATH, dir_fd=folder))
+                handles.append(os.open(name, os.O_PATH, dir_fd=folder))
             else:
-                opened.append(_walk(folder, os.readlink("", dir_fd=link), True, links + 1))
+                handles.append(_walk(folder, os.readlink("", dir_fd=link), True, links + 1))
             if info.st_uid not in (0, os.geteuid()):
-                foreign = link
-                if os.fstat(opened[-1]).st_uid != info.st_uid:
+                foreign_link = link
+                if os.fstat(handles[-1]).st_uid != info.st_uid:
                     raise _refusal(link)
-        return os.dup(opened[-1])
+        return os.dup(handles[-1])
     finally:
-        for handle in opened:
+        for handle in handles:
             os.close(handle)
 
 
 def _refuse_hard_link(handle: int) -> None:
-    """Refuse a hard link in a user's directory to a file of someone else.
+    """Refuse a hard link in a user's directory to a file that someone else owns.
 
     The kernel prevents users from creating these, unless fs.protected_hardlinks is off.
     """
@@ -189,14 +189,15 @@ def _refuse_hard_link(handle: int) -> None:
         user = os.stat(os.path.dirname(path)).st_uid
         if user not in (0, os.geteuid(), info.st_uid):
             raise ModuleFailed(
-                f"{path} is a hard link in a directory of {_name(user)} to a file of "
-                f"{_name(info.st_uid)}; remove it, or run the task with become_user: {_name(user)}",
+                f"{path} is a hard link in a directory of {_user_name(user)} to a file of "
+                f"{_user_name(info.st_uid)}; remove it, or run the task with become_user: "
+                f"{_user_name(user)}",
                 path=path,
             )
 
 
 def _refusal(link: int) -> ModuleFailed:
-    path, user = os.readlink(f"/proc/self/fd/{link}"), _name(os.fstat(link).st_uid)
+    path, user = os.readlink(f"/proc/self/fd/{link}"), _user_name(os.fstat(link).st_uid)
     return ModuleFailed(
         f"{path} is a symbolic link of {user} that does not lead to a file of {user}; remove the "
         f"link, or run the task with become_user: {user}",
@@ -204,7 +205,7 @@ def _refusal(link: int) -> ModuleFailed:
     )
 
 
-def _name(uid: int) -> str:
+def _user_name(uid: int) -> str:
     import pwd
 
     try:

@@ -27,7 +27,7 @@ def context_of(path: str, follow: bool = False) -> Optional[str]:
 
 
 def requested_context(path: str, args: Mapping[str, Any], present: Optional[str]) -> Optional[str]:
-    """Return the current context, changed as the parameters say.
+    """Return the current context with the requested parts replaced.
 
     Raises:
         ModuleFailed: ``_default`` was requested, and the policy cannot be read.
@@ -37,7 +37,7 @@ def requested_context(path: str, args: Mapping[str, Any], present: Optional[str]
     }
     if not requested or present is None:
         return present
-    policy = _of_policy(path) if POLICY in requested.values() else []
+    policy = _policy_context(path) if POLICY in requested.values() else []
     parts = present.split(":", 3)
     for place, value in requested.items():
         if place < len(parts):
@@ -50,7 +50,7 @@ def change(path: str, context: str, follow: bool) -> None:
     os.setxattr(path, ATTRIBUTE, context.encode() + b"\0", follow_symlinks=follow)
 
 
-def _of_policy(path: str) -> List[str]:
+def _policy_context(path: str) -> List[str]:
     try:
         rc, out, _ = process.run(
             ["matchpathcon", "-n", path], None, None, {}, None, lambda text: None

@@ -26,7 +26,7 @@ def key_file(task: ModuleTask, source: str) -> Iterator[Tuple[str, Keys]]:
         source: a URL, a path on the node, or the key itself in ASCII armor.
 
     Raises:
-        ModuleFailed: it cannot be downloaded, does not exist, or is not a key.
+        ModuleFailed: the source cannot be downloaded, does not exist, or is not a key.
     """
     with tempfile.TemporaryDirectory(prefix="provision-key-") as folder:
         path = os.path.join(folder, "key")
@@ -51,7 +51,7 @@ def key_file(task: ModuleTask, source: str) -> Iterator[Tuple[str, Keys]]:
 
 
 def read(task: ModuleTask, *paths: str) -> Keys:
-    """Return the keys in files. Raises ModuleFailed where there is no gpg."""
+    """Return the keys in files. Raises ModuleFailed if gpg is not installed."""
     with tempfile.TemporaryDirectory(prefix="provision-gpg-") as home:
         command = ["gpg", "--homedir", home, "--batch", "--no-tty", "--with-colons", "--show-keys"]
         completed = task.run([*command, *paths])

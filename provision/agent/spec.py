@@ -104,7 +104,7 @@ class Spec(NamedTuple):
             args: the task's arguments.
             is_template: tells whether a value is not known yet (at load time). Such values are kept
                 unchanged and satisfy "required".
-            on_node: also do what is only possible on the node: expand paths.
+            on_node: also expand paths, which is only possible on the node.
 
         Raises:
             ArgumentError: unknown, missing, conflicting or wrongly typed parameters.
@@ -113,14 +113,16 @@ class Spec(NamedTuple):
         for name, why in self.refused:
             if args.get(name) not in (None, False):
                 raise ArgumentError(f"{self.name}: parameter '{name}' is not supported", name, why)
-        given = _canonical(self.name, self.params, self._without_refused(args))
-        out = _coerce_all(self.name, self.params, given, unknown_yet, on_node)
+        explicit_args = _canonical(self.name, self.params, self._without_refused(args))
+        validated_args = _coerce_all(self.name, self.params, explicit_args, unknown_yet, on_node)
         if on_node:
             # The controller has also sent the defaults, which the user did not set.
             defaults = {param.name: param.default for param in self.params}
-            given = {name: value for name, value in given.items() if value != defaults[name]}
-        self._check_relations(given, unknown_yet)
-        return out
+            explicit_args = {
+                name: value for name, value in explicit_args.items() if value != defaults[name]
+            }
+        self._check_relations(explicit_args, unknown_yet)
+        return validated_args
 
     def _without_refused(self, args: Mapping[str, Any]) -> Mapping[str, Any]:
         # An unsupported parameter is harmless if it is false or None.
@@ -131,30 +133,31 @@ class Spec(NamedTuple):
         """Return the values of secret parameters, which must never be shown."""
         return [str(v) for v in _secret_values(self.params, args) if v not in (None, "")]
 
-    def _check_relations(self, given: Mapping[str, Any], unknown_yet: Any) -> None:
-        present = {name for name, value in given.items() if value is not None}
+    def _check_relations(self, args: Mapping[str, Any], unknown_yet: Any) -> None:
+        set_names = {name for name, value in args.items() if value is not None}
         for names in self.required_one_of:
-            if not present.intersection(names):
+            if not set_names.intersection(names):
                 raise ArgumentError(
                     f"{self.name}: one of the following is required: {', '.join(names)}"
                 )
         # A value that is not known yet may turn out to be omitted.
-        definite = {name for name in present if not unknown_yet(given[name])}
+        definite_names = {name for name in set_names if not unknown_yet(args[name])}
         for names in self.mutually_exclusive:
-            both = [name for name in names if name in definite]
-            if len(both) > 1:
+            conflicting = [name for name in names if name in definite_names]
+            if len(conflicting) > 1:
                 raise ArgumentError(
-                    f"{self.name}: parameters are mutually exclusive: {'|'.join(both)}", both[1]
+                    f"{self.name}: parameters are mutually exclusive: {'|'.join(conflicting)}",
+                    conflicting[1],
                 )
         for names in self.required_together:
-            if definite.intersection(names) and not present.issuperset(names):
+            if definite_names.intersection(names) and not set_names.issuperset(names):
                 raise ArgumentError(
                     f"{self.name}: parameters are required together: {', '.join(names)}"
                 )
         defaults = {p.name: p.default for p in self.params}
         for name, value, needed in self.required_if:
-            actual = given.get(name, defaults.get(name))
-            missing = [n for n in needed if n not in present]
+            actual = args.get(name, defaults.get(name))
+            missing = [n for n in needed if n not in set_names]
             if actual == value and missing:
                 raise ArgumentError(
                     f"{self.name}: {name} is {value!r} but these are missing: {', '.join(missing)}"
@@ -162,7 +165,7 @@ class Spec(NamedTuple):
 
 
 def _is_abbreviation(short: str, word: str) -> bool:
-    """Return whether ``short`` is ``word`` without some letters, as "src" is of "source"."""
+    """Return whether ``short`` abbreviates ``word``, as "src" abbreviates "source"."""
     rest = iter(word)
     return word[:1] == short[:1] and all(letter in rest for letter in short)
 
@@ -170,9 +173,9 @@ def _is_abbreviation(short: str, word: str) -> bool:
 def _closest(word: str, names: List[str]) -> List[str]:
     import difflib  # takes 3 ms, and only error messages need it
 
-    short = [name for name in names if len(name) > 2 and _is_abbreviation(name, word)]
-    if short:
-        return [max(short, key=len)]
+    abbreviations = [name for name in names if len(name) > 2 and _is_abbreviation(name, word)]
+    if abbreviations:
+        return [max(abbreviations, key=len)]
     return difflib.get_close_matches(word, names, n=1)
 
 
@@ -182,19 +185,19 @@ def _canonical(where: str, params: Iterable[Param], args: Mapping[str, Any]) -> 
         names[param.name] = param.name
         for alias in param.aliases:
             names[alias] = param.name
-    out: Dict[str, Any] = {}
+    canonical_args: Dict[str, Any] = {}
     for key, value in args.items():
         if key not in names:
-            close = _closest(str(key), list(names))
+            suggestions = _closest(str(key), list(names))
             raise ArgumentError(
                 _unsupported(where, str(key)),
                 str(key),
-                f"did you mean '{close[0]}'?"
-                if close
+                f"did you mean '{suggestions[0]}'?"
+                if suggestions
                 else f"supported: {', '.join(sorted(set(names.values()))) or 'none'}",
             )
-        out[names[key]] = value
-    return out
+        canonical_args[names[key]] = value
+    return canonical_args
 
 
 def _unsupported(where: str, key: str) -> str:
@@ -203,27 +206,27 @@ def _unsupported(where: str, key: str) -> str:
 
 
 def _coerce_all(
-    where: str, params: Iterable[Param], given: Mapping[str, Any], unknown_yet: Any, on_node: bool
+    where: str, params: Iterable[Param], args: Mapping[str, Any], unknown_yet: Any, on_node: bool
 ) -> Dict[str, Any]:
     params = list(params)
-    missing = sorted(p.name for p in params if p.required and given.get(p.name) is None)
+    missing = sorted(p.name for p in params if p.required and args.get(p.name) is None)
     if missing:
         raise ArgumentError(
             f"{where}: missing required arguments: {', '.join(missing)}", missing[0]
         )
-    out: Dict[str, Any] = {}
+    coerced_args: Dict[str, Any] = {}
     for param in params:
-        value = given.get(param.name)
+        value = args.get(param.name)
         if value is None:
             value = param.default
             if value is None:
-                out[param.name] = None
+                coerced_args[param.name] = None
                 continue
         if unknown_yet(value):
-            out[param.name] = value
+            coerced_args[param.name] = value
             continue
-        out[param.name] = _coerce(where, param, param.type, value, unknown_yet, on_node)
-    return out
+        coerced_args[param.name] = _coerce(where, param, param.type, value, unknown_yet, on_node)
+    return coerced_args
 
 
 def _coerce(
@@ -246,16 +249,16 @@ def _coerce(
             raise _type_error(place, param, "a dictionary", value)
         if not param.options:
             return value
-        inner = _canonical(place, param.options, value)
-        return _coerce_all(place, param.options, inner, unknown_yet, on_node)
+        nested_args = _canonical(place, param.options, value)
+        return _coerce_all(place, param.options, nested_args, unknown_yet, on_node)
     value = _coerce_scalar(place, param, kind, value, on_node)
     if param.choices and value not in param.choices:
-        close = _closest(str(value), [str(c) for c in param.choices])
-        shown = "(secret)" if param.secret else repr(value)
+        suggestions = _closest(str(value), [str(c) for c in param.choices])
+        value_text = "(secret)" if param.secret else repr(value)
         raise ArgumentError(
-            f"{place}: {shown} is not one of: {', '.join(str(c) for c in param.choices)}",
+            f"{place}: {value_text} is not one of: {', '.join(str(c) for c in param.choices)}",
             param.name,
-            f"did you mean '{close[0]}'?" if close else None,
+            f"did you mean '{suggestions[0]}'?" if suggestions else None,
         )
     return value
 
@@ -309,9 +312,9 @@ def _dict_from_text(place: str, param: Param, text: str) -> Any:
     return {key.strip(): value.strip() for key, value in pairs}
 
 
-def _type_error(place: str, param: Param, requested: str, value: Any) -> ArgumentError:
-    shown = "the value" if param.secret else repr(value)
-    return ArgumentError(f"{place}: {shown} is not {requested}", param.name)
+def _type_error(place: str, param: Param, expected_type: str, value: Any) -> ArgumentError:
+    value_text = "the value" if param.secret else repr(value)
+    return ArgumentError(f"{place}: {value_text} is not {expected_type}", param.name)
 
 
 def _secret_values(params: Iterable[Param], args: Mapping[str, Any]) -> Iterable[Any]:

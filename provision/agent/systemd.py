@@ -31,7 +31,7 @@ ENABLED_STATES = (
 
 
 class Systemd:
-    """Runs systemctl for one scope: system, user or global."""
+    """A wrapper around systemctl for one scope: system, user or global."""
 
     def __init__(self, task: ModuleTask, scope: str = "system") -> None:
         self.task = task
@@ -78,16 +78,16 @@ def full_name(name: str) -> str:
 
 def properties(text: str) -> Dict[str, str]:
     """Parse the output of ``systemctl show``. A value in braces may span lines."""
-    out: Dict[str, str] = {}
+    values: Dict[str, str] = {}
     key = ""
     for line in text.split("\n"):
         name, equals, value = line.partition("=")
-        if key and out[key].count("{") > out[key].count("}"):
-            out[key] += "\n" + line
+        if key and values[key].count("{") > values[key].count("}"):
+            values[key] += "\n" + line
         elif equals:
             key = name
-            out[key] = value
-    return out
+            values[key] = value
+    return values
 
 
 STATES = ("reloaded", "restarted", "started", "stopped")
@@ -105,7 +105,7 @@ def converge(
     no_block: bool = False,
     force: bool = False,
 ) -> Dict[str, Any]:
-    """Mask, enable and start a unit (or the opposite) as far as necessary.
+    """Mask, enable and start a unit (or the opposite), skipping steps that are not needed.
 
     Returns:
         The result: changed, name, state, enabled and ``status``, the unit's previous properties.
@@ -130,8 +130,8 @@ def converge(
         result.update(changed=True, warnings=[f"there is no unit {unit} yet"])
         return result
     options = (["--no-block"] if no_block else [], ["--force"] if force else [])
-    unmasked_now = _mask(task, manager, unit, status, masked, result)
-    if unmasked_now and not task.check:
+    mask_changed = _mask(task, manager, unit, status, masked, result)
+    if mask_changed and not task.check:
         status = manager.show(unit)
     if enabled is not None:
         _enable(task, manager, unit, status, enabled, options[1], result)
@@ -177,10 +177,10 @@ def _enable(
     is_enabled = state in ENABLED_STATES
     # A static unit cannot be enabled or disabled. Enabling a unit that is only enabled until the
     # next boot is a change.
-    wanted_change = is_enabled != enabled or (enabled and state == "enabled-runtime")
+    needs_change = is_enabled != enabled or (enabled and state == "enabled-runtime")
     if state in ("static", "generated", "transient", "alias", "indirect") and not enabled:
-        wanted_change = False
-    if wanted_change:
+        needs_change = False
+    if needs_change:
         result["changed"] = True
         if not task.check:
             manager.must("enable" if enabled else "disable", *force, unit)
@@ -202,9 +202,9 @@ def _start(
     if state == "started":
         action = "" if running else "start"
     elif state == "stopped":
-        # systemd also reports "activating" for a unit that it restarts again and again.
-        leaving = running or status.get("ActiveState") == "deactivating"
-        action = "stop" if leaving else ""
+        # systemd also reports "activating" for a unit in a restart loop.
+        needs_stop = running or status.get("ActiveState") == "deactivating"
+        action = "stop" if needs_stop else ""
     elif state == "reloaded":
         action = "reload" if running else "start"
     else:

@@ -87,23 +87,23 @@ class ModuleTask:
     ) -> Completed:
         """Run a program (a list) or a shell command (a string), and wait until it exits.
 
-        If the task times out or the channel closes, its whole process group is killed.
+        If the task times out or the channel closes, the program's whole process group is killed.
 
         Raises:
-            ModuleFailed: it cannot be started, or it failed and ``must_succeed`` is set.
+            ModuleFailed: the program cannot be started, or it failed and ``must_succeed`` is set.
         """
-        merged = dict(self.env, **(env or {}))
+        environment = dict(self.env, **(env or {}))
         try:
-            rc, out, err = process.run(command, cwd, stdin, merged, executable, self.emit)
+            rc, out, err = process.run(command, cwd, stdin, environment, executable, self.emit)
         except OSError as error:
             name = executable or (command if isinstance(command, str) else command[0])
             raise ModuleFailed(f"cannot run {name}: {error.strerror or error}", rc=2) from None
         except ValueError as error:  # a zero byte, which no argument can contain
             raise ModuleFailed(f"cannot run the command: {error}", rc=2) from None
         if must_succeed and rc != 0:
-            shown = command if isinstance(command, str) else " ".join(command)
+            command_text = command if isinstance(command, str) else " ".join(command)
             raise ModuleFailed(
-                f"{shown}: exit status {rc}: {(err or out).strip()[-2000:]}",
+                f"{command_text}: exit status {rc}: {(err or out).strip()[-2000:]}",
                 rc=rc,
                 stdout=out,
                 stderr=err,

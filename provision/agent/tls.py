@@ -31,8 +31,8 @@ def client_context(tls: Tls) -> ssl.SSLContext:
     """Return the context for connections. Raises ModuleFailed for unusable files."""
     import ssl  # takes 9 ms, and only connections need it
 
-    named = [name for name in (tls.ca_path, tls.client_cert, tls.client_key) if name]
-    for name in named:
+    paths = [name for name in (tls.ca_path, tls.client_cert, tls.client_key) if name]
+    for name in paths:
         if not os.access(name, os.R_OK):
             raise ModuleFailed(f"cannot read the TLS file {name} on the node")
     try:
@@ -43,7 +43,7 @@ def client_context(tls: Tls) -> ssl.SSLContext:
         if tls.client_cert:
             context.load_cert_chain(tls.client_cert, tls.client_key)
     except (ssl.SSLError, OSError) as error:
-        raise ModuleFailed(f"cannot use the TLS files ({', '.join(named)}): {error}") from None
+        raise ModuleFailed(f"cannot use the TLS files ({', '.join(paths)}): {error}") from None
     if not tls.verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

@@ -125,7 +125,7 @@ class AnsibleSettings:
     def strategy(self) -> str:
         """Return the default strategy. Mitogen's strategies count as the built-in ones."""
         name = str(self.get("strategy", "linear")).rpartition(".")[2].removeprefix("mitogen_")
-        if name == "linear":  # The import below would delay the connections.
+        if name == "linear":  # Skip the import below, which would delay connecting to hosts.
             return name
         from provision.playbook.values import STRATEGIES
 

@@ -125,7 +125,7 @@ def run(arguments: list[str]) -> int:
         sys.stderr.close()  # The reader, such as `head`, has exited.
         return 1
     except Exception as error:  # noqa: BLE001 - a bug in provision needs a readable message too
-        message, hint = _unexpected(error)
+        message, hint = _explain_unexpected_error(error)
         if _wants_traceback(arguments):
             _show_error(message)
             _show_traceback(error)
@@ -172,8 +172,8 @@ def _explain_usage_error(error: click.ClickException) -> tuple[str, str | None]:
     return message[:1].lower() + message[1:].removesuffix("."), hint
 
 
-def _unexpected(error: Exception) -> tuple[str, str]:
-    """Return the message and the hint for an exception that no command expects."""
+def _explain_unexpected_error(error: Exception) -> tuple[str, str]:
+    """Return the message and the hint for an unexpected exception."""
     if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
         return (
             f"cannot write {error.filename or 'a file'}: {error.strerror}",

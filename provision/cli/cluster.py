@@ -60,7 +60,7 @@ def export_(
     Without --for, FILE contains everything, including your own keys and the certificate
     authorities. Use it as a backup, or to hand over the cluster.
 
-    With --for, it contains the keys of that person only. `provision cluster revoke` revokes them.
+    With --for, FILE contains only that person's keys, which `provision cluster revoke` revokes.
 
     Use - as FILE to write to standard output.
     """
@@ -150,7 +150,7 @@ def import_(
     "--ssh-key",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE.pub",
-    help="Their public key. [default: a new key pair]",
+    help="Public key of NAME. [default: a new key pair]",
 )
 @click.argument("name")
 @common_options

@@ -64,8 +64,15 @@ _SCHEDULER = (
     click.option(
         "--scheduler-ca", type=_FILE, metavar="FILE", help="CA certificate of the Dask cluster."
     ),
-    click.option("--scheduler-cert", type=_FILE, metavar="FILE", help="Client certificate for it."),
-    click.option("--scheduler-key", type=_FILE, metavar="FILE", help="Key of that certificate."),
+    click.option(
+        "--scheduler-cert",
+        type=_FILE,
+        metavar="FILE",
+        help="Client certificate for the Dask cluster.",
+    ),
+    click.option(
+        "--scheduler-key", type=_FILE, metavar="FILE", help="Key of the client certificate."
+    ),
 )
 
 _SSH_ARGUMENTS = {
@@ -75,7 +82,7 @@ _SSH_ARGUMENTS = {
 
 
 def connection_options(function: F) -> F:
-    """Add the options; ``passwords`` and ``ssh_arguments`` read some of them."""
+    """Add the connection options. ``passwords`` and ``ssh_arguments`` read some of them."""
     for option in reversed(_CONNECTION):
         function = option(function)
     return function
@@ -140,7 +147,7 @@ def scheduler_from(
 
 
 def remote_sessions(scheduler: Scheduler) -> DaskSessions:
-    """Return sessions through the workers of a Dask cluster.
+    """Return sessions that connect to hosts from the workers of a Dask cluster.
 
     Raises:
         UsageError: the Dask cluster cannot be used.

@@ -21,7 +21,7 @@ management_option = click.option(
 
 
 class ConsulGroup(CommandGroup):
-    """Pass commands that provision does not have to the consul program."""
+    """A command group that passes unknown commands to the consul program."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -78,7 +78,7 @@ def run(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
 @click.option("--shell", type=SHELLS, help="Shell to print for. [default: from $SHELL]")
 @click.option("-u", "--unset", is_flag=True, help="Unset the variables instead.")
 @management_option
-@click.option("--token", is_flag=True, help="Print the token itself instead of a file's name.")
+@click.option("--token", is_flag=True, help="Print the token instead of the path of its file.")
 @common_options
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @click.pass_context
@@ -225,8 +225,9 @@ def upgrade(
 ) -> None:
     """Upgrade Consul, one node at a time.
 
-    Takes a snapshot first. Upgrades follower servers, then the leader, then clients, and waits for
-    each to catch up. If --file and --version are both given, the file must be that version.
+    This command takes a snapshot first. It upgrades follower servers, then the leader, then
+    clients, and waits for each to catch up. If --file and --version are both given, the file must
+    be that version.
     """
     from provision.cluster.consul.upgrade import upgrade as upgrade_nodes
     from provision.cluster.operation import ConsulOperation

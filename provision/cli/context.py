@@ -61,7 +61,7 @@ class Settings:
     def workspace(self) -> Path:
         """Return the folder with the cluster's state.
 
-        Clusters in other folders are only used if the user has selected a name.
+        A cluster in another folder is only used if the user has selected it by name.
 
         Raises:
             UsageError: the folder is not trusted.
@@ -133,7 +133,7 @@ def complete_nodes(ctx: click.Context, parameter: click.Parameter, start: str) -
     return [machine.name for machine in machines if machine.name.startswith(start)]
 
 
-def _cluster(ctx: click.Context, parameter: click.Parameter, value: str | None) -> None:
+def _set_cluster(ctx: click.Context, parameter: click.Parameter, value: str | None) -> None:
     # Click reads the environment again for every subcommand. Ignore all but the first reading, so
     # that an explicit --cluster before the subcommand's name has priority.
     from_environment = ctx.get_parameter_source(parameter.name or "") is _ENVIRONMENT
@@ -141,11 +141,11 @@ def _cluster(ctx: click.Context, parameter: click.Parameter, value: str | None) 
         settings(ctx).named = value
 
 
-def _verbose(ctx: click.Context, _: click.Parameter, value: int) -> None:
+def _add_verbosity(ctx: click.Context, _: click.Parameter, value: int) -> None:
     settings(ctx).verbosity += value
 
 
-def _no_color(ctx: click.Context, _: click.Parameter, value: bool) -> None:
+def _disable_color(ctx: click.Context, _: click.Parameter, value: bool) -> None:
     # Any text in NO_COLOR turns colors off. click's `envvar` would only accept boolean values.
     if value or os.environ.get("NO_COLOR"):
         settings(ctx).color = False
@@ -159,7 +159,7 @@ def common_options(function: F) -> F:
             "--no-color",
             is_flag=True,
             expose_value=False,
-            callback=_no_color,
+            callback=_disable_color,
             help="Print plain text without colors. [env: NO_COLOR]",
         ),
         click.option(
@@ -167,14 +167,14 @@ def common_options(function: F) -> F:
             "--verbose",
             count=True,
             expose_value=False,
-            callback=_verbose,
+            callback=_add_verbosity,
             help="Print more details; -vvv shows tracebacks.",
         ),
         click.option(
             "--cluster",
             metavar="NAME",
             expose_value=False,
-            callback=_cluster,
+            callback=_set_cluster,
             envvar="PROVISION_CLUSTER",
             shell_complete=complete_clusters,
             help="Name of the cluster. [env: PROVISION_CLUSTER; default: see `provision use`]",

@@ -102,13 +102,13 @@ def stack(
         raise UsageError(
             "the Compose file is missing", hint=f"run `provision deploy stack -c FILE {name}`"
         )
-    loaded = stacks.read_stack(name, files, os.environ)
-    for warning in loaded.warnings:
+    definition = stacks.read_stack(name, files, os.environ)
+    for warning in definition.warnings:
         click.secho(f"warning: {warning}", fg="yellow", err=True)
     cluster = open_cluster(ctx)
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
-    result = stacks.deploy(cluster, loaded, options, lambda line: progress("", prefix + line))
+    result = stacks.deploy(cluster, definition, options, lambda line: progress("", prefix + line))
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -132,8 +132,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     web      a web service on port 8080 of every node
     traefik  Traefik on port 80 of every node, with routes from Consul's catalog
 
-    Needs no registry. The stacks are in playbooks/stacks/. Their variables, such as WEB_PAGE, come
-    from the environment.
+    No registry is needed. The stacks are in playbooks/stacks/. Their variables, such as WEB_PAGE,
+    come from the environment.
     """
     from provision.cluster.workloads import examples, stacks
 
@@ -141,9 +141,9 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     selected = examples.EXAMPLES[example]
     examples.require(cluster, selected)
     examples.load_image(cluster, selected, progress)
-    loaded = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
+    definition = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
     options = stacks.DeployOptions(detach=detach, timeout=timeout)
-    stacks.deploy(cluster, loaded, options, lambda line: progress("", line))
+    stacks.deploy(cluster, definition, options, lambda line: progress("", line))
     click.echo(f"{example}: {selected.summary}")
     _show_example_commands(cluster, example)
 
@@ -182,7 +182,7 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
 def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -> None:
     """Remove stacks, and wait until their last task has stopped.
 
-    Removes services, networks, secrets, and configs. Volumes are kept.
+    Their services, networks, secrets, and configs are removed. Volumes are kept.
     """
     from provision.cluster.engines import manager_of
     from provision.cluster.workloads.stacks import remove

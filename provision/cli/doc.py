@@ -57,7 +57,7 @@ def _show(spec: Spec) -> None:
     click.echo(f"  {spec.summary}\n")
     if spec.params:
         heading("parameters")
-        _params(spec.params, "  ")
+        _show_params(spec.params, "  ")
     if spec.refused:
         heading("not supported")
         for name, reason in spec.refused:
@@ -72,7 +72,7 @@ def _show(spec: Spec) -> None:
         click.echo(f"see also: {spec.source}")
 
 
-def _params(params: Iterable[Param], indent: str) -> None:
+def _show_params(params: Iterable[Param], indent: str) -> None:
     for param in params:
         kind = f"{param.type} of {param.elements}" if param.elements else param.type
         marks = [kind]
@@ -89,4 +89,4 @@ def _params(params: Iterable[Param], indent: str) -> None:
         click.echo(f"{indent}{click.style(param.name, fg='cyan')} ({'; '.join(marks)})")
         if param.doc:
             click.echo(f"{indent}    {param.doc}")
-        _params(param.options, indent + "    ")
+        _show_params(param.options, indent + "    ")

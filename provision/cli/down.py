@@ -28,9 +28,9 @@ def command(ctx: click.Context, /, yes: bool) -> None:
     from provision.machines.store import ClusterStore
 
     name = settings(ctx).cluster
-    imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
+    is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     try:
-        removed = down(
+        removed_machines = down(
             settings(ctx).workspace, name, accept=partial(confirm, yes=yes), progress=progress
         )
     except NoSuchCluster as error:  # For example, a killed `down` may have removed it already.
@@ -38,7 +38,7 @@ def command(ctx: click.Context, /, yes: bool) -> None:
         return
     if selected_cluster() == name:
         select_cluster(None)
-    if imported:
+    if is_imported:
         click.echo(f"removed cluster {name} from this machine")
     else:
-        click.echo(f"removed cluster {name} ({quantity(len(removed), 'machine')})")
+        click.echo(f"removed cluster {name} ({quantity(len(removed_machines), 'machine')})")

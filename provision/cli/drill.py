@@ -30,7 +30,7 @@ ALL = "all"
     "--node",
     shell_complete=complete_nodes,
     metavar="NAME",
-    help="Node to disturb, for node-loss, node-reboot, and partition.",
+    help="Target node for node-loss, node-reboot, and partition.",
 )
 @click.option(
     "--json",
@@ -62,7 +62,7 @@ def command(
     is_json_output = str(report) == "-"
     observer = Observer() if is_json_output else Observer(_show_title, _show_moment, _show_report)
     if record := settings(ctx).record:
-        observer = _recording(observer, record)
+        observer = _recording_observer(observer, record)
     reports = run_drills(
         settings(ctx).workspace, settings(ctx).cluster, drills, node=node, observer=observer
     )
@@ -79,7 +79,7 @@ def command(
         report.parent.mkdir(parents=True, exist_ok=True)
         report.write_text(text + "\n", encoding="utf-8")
     if name == ALL and not is_json_output:
-        _summary(reports, drills)
+        _show_summary(reports, drills)
     return 0 if passed else 2
 
 
@@ -91,7 +91,7 @@ def _find(name: str, drills: Any) -> Drill:
     return drill
 
 
-def _recording(observer: Observer, record: CommandRecord) -> Observer:
+def _recording_observer(observer: Observer, record: CommandRecord) -> Observer:
     """Return an observer that also records everything for --html."""
     from provision.cluster.drills.run import Observer
     from provision.report.record import CheckRecord, DrillRecord
@@ -126,9 +126,9 @@ def _show_moment(moment: Moment) -> None:
 def _show_report(report: Report) -> None:
     click.echo()
     rows = []
-    for measured in report.measurements:
-        minimum = f"{measured.minimum:.1f} s" if measured.minimum is not None else ""
-        rows.append((measured.name, f"{measured.seconds:.1f} s", minimum, measured.reason))
+    for measurement in report.measurements:
+        minimum = f"{measurement.minimum:.1f} s" if measurement.minimum is not None else ""
+        rows.append((measurement.name, f"{measurement.seconds:.1f} s", minimum, measurement.reason))
     table(("MEASURED", "TIME", "MINIMUM", "REASON FOR THE MINIMUM"), rows)
     click.echo()
     for check in report.checks:
@@ -144,7 +144,7 @@ def _show_report(report: Report) -> None:
     )
 
 
-def _summary(results: Sequence[Report], drills: Sequence[Drill]) -> None:
+def _show_summary(results: Sequence[Report], drills: Sequence[Drill]) -> None:
     reports = {report.drill: report for report in results}
     rows = []
     for drill in drills:

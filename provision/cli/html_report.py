@@ -1,4 +1,4 @@
-"""The option --html, which writes a report as a web page."""
+"""The --html option, which writes a report as a web page."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def html_option(function: F) -> F:
 
 @contextmanager
 def _record_result(record: CommandRecord, common: Settings) -> Iterator[None]:
-    """Record the result of a command, and the state of the cluster unless it was interrupted."""
+    """Record a command's result and, unless the command was interrupted, the cluster's state."""
     try:
         yield
     except click.exceptions.Abort:

@@ -56,7 +56,7 @@ _FILES = {
     "kinds",
     multiple=True,
     type=click.Choice(list(_FILES)),
-    help="Write an inventory, a playbook, or a CI file that tests the playbook, too. Repeatable.",
+    help="Also write an inventory, a playbook, or a CI file that tests the playbook. Repeatable.",
 )
 @common_options
 @click.pass_context
@@ -66,9 +66,8 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
     `up`, `plan` and `bootstrap` read it from the current folder. Their options override it.
 
     NAME is the cluster's name. If the cluster exists, the file gets its settings. Without NAME,
-    `init` looks for a cluster with the name of the folder, then for the cluster that commands use
-    now. If neither exists, it declares a new cluster with the name of the folder. It never changes
-    existing files.
+    `init` looks for a cluster with the name of the folder, then for the current cluster. If neither
+    exists, it declares a new cluster with the name of the folder. Existing files are never changed.
     """
     from provision.cluster.project_file import FILE, SCHEMA
     from provision.cluster.servers import destination
@@ -91,11 +90,11 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
     if cluster:
         click.echo(f"{FILE} has the settings of the existing cluster '{cluster.name}'")
         machines = cluster.shape.as_created().named
-        omitted = [machine.name for machine in machines if destination(machine) is None]
-        if omitted:
+        omitted_machines = [machine.name for machine in machines if destination(machine) is None]
+        if omitted_machines:
             click.echo(
                 f"{FILE} cannot describe these machines, but `provision up` keeps them: "
-                f"{', '.join(omitted)}"
+                f"{', '.join(omitted_machines)}"
             )
         steps([("provision plan", "show what `provision up` would change")])
     elif is_new:
@@ -143,7 +142,7 @@ def _declaration(declared: Mapping[str, Any]) -> str:
 def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     """Return settings that match an existing cluster, so that `up` would change nothing.
 
-    They do not include machines that provision.yaml cannot describe. `up` keeps those.
+    Machines that provision.yaml cannot describe are omitted. `up` keeps those machines.
     """
     from provision.cluster.project_file import stored_variables
     from provision.cluster.servers import destination

@@ -1,6 +1,6 @@
 """provision inventory and provision explain: show hosts, and where their variables are set.
 
-This module also provides the default for the option -i of other commands.
+This module also provides the default for the -i option of other commands.
 """
 
 from __future__ import annotations
@@ -51,15 +51,15 @@ def default_sources(options: Settings) -> list[str]:
     from provision.machines.store import ClusterStore
 
     if not options.named:
-        configured = ansible_settings().get("inventory")
-        if configured:
-            return list(configured)
+        configured_sources = ansible_settings().get("inventory")
+        if configured_sources:
+            return list(configured_sources)
         if options.cluster not in ClusterStore.names(options.workspace):
             from provision.cluster.cluster import no_such_cluster
 
-            missing = no_such_cluster(ClusterStore(options.workspace, options.cluster))
-            click.echo(f"[WARNING]: {missing}, so only localhost is available", err=True)
-            click.echo(f"hint: {missing.hint}, or use -i to select an inventory", err=True)
+            error = no_such_cluster(ClusterStore(options.workspace, options.cluster))
+            click.echo(f"[WARNING]: {error}, so only localhost is available", err=True)
+            click.echo(f"hint: {error.hint}, or use -i to select an inventory", err=True)
             return []
     return [str(open_cluster(click.get_current_context()).store.inventory)]
 
@@ -88,13 +88,13 @@ def inventory(ctx: click.Context, /, sources: tuple[str, ...], mode: str, name: 
     """Show an inventory in the format of `ansible-inventory`."""
     from provision.inventory.export import as_graph, as_list
 
-    loaded = configured_inventory(list(sources) or default_sources(settings(ctx)))
+    loaded_inventory = configured_inventory(list(sources) or default_sources(settings(ctx)))
     if name is not None:
-        _print_json(loaded.variables(_host(loaded, name)))
+        _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
     elif mode == "graph":
-        click.echo(as_graph(loaded))
+        click.echo(as_graph(loaded_inventory))
     else:
-        _print_json(as_list(loaded))
+        _print_json(as_list(loaded_inventory))
 
 
 def _host(inventory: Inventory, name: str) -> Host:
@@ -140,48 +140,53 @@ def explain(
 ) -> None:
     """Show where a host's variable comes from.
 
-    Lists every place that sets it, the lowest precedence first. Variables that a playbook sets
-    while it runs are not included: facts, results, and the variables of blocks, tasks, and
+    Lists every place that sets the variable, lowest precedence first. Variables that a playbook
+    sets while it runs are not included: facts, results, and the variables of blocks, tasks, and
     includes.
     """
     vault = vault_from(vault_files, vault_ids, ask_vault_pass)
-    loaded = configured_inventory(list(sources) or default_sources(settings(ctx)), vault=vault)
-    selected = _host(loaded, host)
+    loaded_inventory = configured_inventory(
+        list(sources) or default_sources(settings(ctx)), vault=vault
+    )
+    selected_host = _host(loaded_inventory, host)
     overrides = parse_extra_vars(extra_vars, vault)
     plays: list[Play] = []
     if playbook is not None:
-        plays = _plays(playbook, vault, {**overrides, "groups": loaded.groups_map()})
-        loaded.load_adjacent(playbook.absolute().parent)
-        plays = [play for play in plays if selected in loaded.match(play.hosts)]
-    levels = list(loaded.layers(selected))
+        plays = _plays(playbook, vault, {**overrides, "groups": loaded_inventory.groups_map()})
+        loaded_inventory.load_adjacent(playbook.absolute().parent)
+        plays = [play for play in plays if selected_host in loaded_inventory.match(play.hosts)]
+    levels = list(loaded_inventory.layers(selected_host))
     for play in plays:
         levels = [*_role_defaults(play), *levels, *_play_variables(play, vault)]
     levels.append(("the command line (-e)", overrides))
-    setting = list(_levels_that_set(variable, levels))
-    if not setting:
+    definitions = list(_levels_that_set(variable, levels))
+    if not definitions:
         names = sorted({name for _, layer in levels for name in layer if isinstance(name, str)})
         raise UsageError(
             f"nothing sets '{variable}' for {host}",
             hint=did_you_mean(variable, names)
             or (None if playbook else "use -p FILE to include the plays and roles of a playbook"),
         )
-    for number, (label, layer) in enumerate(setting, 1):
+    for number, (label, layer) in enumerate(definitions, 1):
         click.echo(f"{number}. {click.style(label, fg='cyan')}{_location(layer, variable)}")
         text = _format(layer[variable])
-        click.echo(f"   {text if number == len(setting) else click.style(text, dim=True)}")
-    if len(setting) > 1:
-        click.echo(f"\n{setting[-1][0]} has the highest precedence.")
-        if loaded.merges and isinstance(value := _merged_value(variable, setting), Mapping):
+        click.echo(f"   {text if number == len(definitions) else click.style(text, dim=True)}")
+    if len(definitions) > 1:
+        click.echo(f"\n{definitions[-1][0]} has the highest precedence.")
+        if loaded_inventory.merges and isinstance(
+            value := _merged_value(variable, definitions), Mapping
+        ):
             click.echo(f"With hash_behaviour = merge, the merged value is {_format(value)}")
 
 
 def _levels_that_set(variable: str, levels: Sequence[Level]) -> Iterator[Level]:
     """Yield levels that set a variable. A role that several plays use appears once."""
-    setting = [(label, layer) for label, layer in levels if variable in layer]
+    definitions = [(label, layer) for label, layer in levels if variable in layer]
     last_indexes = {
-        (label, _location(layer, variable)): index for index, (label, layer) in enumerate(setting)
+        (label, _location(layer, variable)): index
+        for index, (label, layer) in enumerate(definitions)
     }
-    return (setting[index] for index in sorted(last_indexes.values()))
+    return (definitions[index] for index in sorted(last_indexes.values()))
 
 
 def _merged_value(variable: str, levels: Sequence[Level]) -> Any:

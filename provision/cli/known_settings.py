@@ -34,7 +34,10 @@ class Setting(NamedTuple):
 def _settings(
     section: str, *rows: tuple[str, str, str] | tuple[str, str, str, str]
 ) -> Iterator[Setting]:
-    """Yield a setting per row: key, kind, description, and the variable if not ANSIBLE_<KEY>."""
+    """Yield a setting per row.
+
+    A row has the key, the kind, the description and, unless it is ANSIBLE_<KEY>, the variable.
+    """
     for key, kind, doc, *variable in rows:
         yield Setting(section, key, (*variable, f"ANSIBLE_{key.upper()}")[0], kind, doc)
 
@@ -97,13 +100,13 @@ SETTINGS = (
         (
             "fact_caching_connection",
             "path",
-            "the folder of these files",
+            "the folder of the fact cache",
             "ANSIBLE_CACHE_PLUGIN_CONNECTION",
         ),
         (
             "fact_caching_prefix",
             "text",
-            "the start of their names",
+            "the prefix of file names in the fact cache",
             "ANSIBLE_CACHE_PLUGIN_PREFIX",
         ),
         (
@@ -134,7 +137,7 @@ SETTINGS = (
         (
             "duplicate_dict_key",
             "text",
-            "warn (default), error or ignore: the reaction to a mapping with a duplicate key",
+            "warn (default), error or ignore: what to do about a duplicate key in a mapping",
             "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
         ),
         ("verbosity", "count", "the number of -v options"),
@@ -147,7 +150,7 @@ SETTINGS = (
             "json: one JSON document; yaml: results as YAML; others: a callback plugin",
         ),
         ("log_path", "path", "a file that receives a copy of the output"),
-        ("log_verbosity", "count", "the minimum number of -v options for this file"),
+        ("log_verbosity", "count", "the minimum number of -v options for the log file"),
         ("callback_result_format", "text", "show results as json or yaml"),
         ("callback_format_pretty", "flag", "whether to indent results"),
         ("display_ok_hosts", "flag", "whether to show hosts that are ok"),
@@ -221,8 +224,8 @@ _FIXED_VALUES = {
     "show_per_host_start": "false",
     "system_warnings": "true",
 }
-"""Settings that provision cannot change, with the value that matches its behavior. There is a
-warning for other values."""
+"""Settings that provision cannot change, with the value that matches its behavior. Other values
+cause a warning."""
 
 _OTHER_VARIABLES = """action_warnings admin_users
     allow_embedded_templates async_dir become_allow_same_user become_plugins cache_plugin
@@ -260,14 +263,14 @@ UNUSED_VARIABLES = frozenset(f"ANSIBLE_{name.upper()}" for name in _OTHER_VARIAB
 
 def is_known(section: str, key: str) -> bool:
     """Return whether provision uses a setting, or can ignore it without a warning."""
-    used = any(setting.section == section and setting.key == key for setting in SETTINGS)
-    return used or (section, key) in _IRRELEVANT_KEYS or section in _IRRELEVANT_SECTIONS
+    is_used = any(setting.section == section and setting.key == key for setting in SETTINGS)
+    return is_used or (section, key) in _IRRELEVANT_KEYS or section in _IRRELEVANT_SECTIONS
 
 
 def has_fixed_value(key: str, text: str) -> bool:
     """Return whether a value is empty or matches provision's fixed behavior for this setting."""
-    fixed, value = _FIXED_VALUES.get(key), text.strip().lower()
+    fixed_value, value = _FIXED_VALUES.get(key), text.strip().lower()
     for words in (TRUE_WORDS, FALSE_WORDS):
-        if fixed in words:
+        if fixed_value in words:
             return value in words
-    return not value or value == (fixed or "").lower()
+    return not value or value == (fixed_value or "").lower()

@@ -33,7 +33,7 @@ class Listing:
     _templar: Templar = field(default_factory=Templar)
 
     def show(self, playbooks: Sequence[Playbook], *, hosts: bool, tasks: bool, tags: bool) -> None:
-        """Print the lists of each play."""
+        """Print the requested lists for each play."""
         if tags and not (self.tags or self.skip_tags):
             self.tags = ("all", "never")
         variables = {"groups": self.inventory.groups_map(), "ansible_version": ANSIBLE_VERSION}
@@ -67,8 +67,8 @@ class Listing:
     def _show_hosts(self, play: Play, patterns: list[str]) -> None:
         names = [host.name for host in self.inventory.match(play.hosts)]
         if self.limit:
-            limited = self.inventory.limit(self.limit)
-            names = [name for name in names if name in limited]
+            allowed_hosts = self.inventory.limit(self.limit)
+            names = [name for name in names if name in allowed_hosts]
         click.echo(f"    pattern: {patterns}\n    hosts ({len(names)}):")
         for name in names:
             click.echo(f"      {name}")

@@ -116,7 +116,7 @@ def ui(ctx: click.Context, /, port: int | None) -> None:
 
     cluster = open_cluster(ctx)
     node = prometheus_of(cluster)
-    with tunnel(cluster, node.name, port, PORT) as (local, client):
-        click.echo(f"Prometheus's web interface: http://127.0.0.1:{local}/alerts")
+    with tunnel(cluster, node.name, port, PORT) as (local_port, client):
+        click.echo(f"Prometheus's web interface: http://127.0.0.1:{local_port}/alerts")
         click.echo("press Ctrl-C to close the tunnel")
         client.wait()

@@ -22,7 +22,7 @@ timeout_option = click.option(
     default=180,
     metavar="SECONDS",
     show_default=True,
-    help="Time limit for its tasks to start on other nodes.",
+    help="Time to wait for the node's tasks to start on other nodes.",
 )
 
 
@@ -65,7 +65,7 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
 
 @command.command("drain")
 @node_argument
-@click.option("--no-wait", is_flag=True, help="Do not wait for its tasks to start elsewhere.")
+@click.option("--no-wait", is_flag=True, help="Do not wait for tasks to start elsewhere.")
 @timeout_option
 @common_options
 @click.pass_context
@@ -85,7 +85,7 @@ def drain(ctx: click.Context, /, node: str, no_wait: bool, timeout: float) -> No
 def pause(ctx: click.Context, /, node: str) -> None:
     """Stop assigning new tasks to a node.
 
-    Tasks that run there continue.
+    Running tasks are not affected.
     """
     _set_availability(ctx, node, "pause", None)
 
@@ -123,7 +123,7 @@ def label(
 ) -> None:
     """Set and remove swarm labels of a node.
 
-    Other labels are kept. A service is placed by label with the constraint
+    Other labels are kept. To place a service by label, use the constraint
     `node.labels.KEY==VALUE`. A node that is replaced keeps its labels.
     """
     from provision.cluster.operation import SwarmOperation
@@ -137,11 +137,11 @@ def label(
     if not labels and not removed:
         raise UsageError(
             "the label is missing",
-            hint="add KEY=VALUE, or run `provision node ls` to see the present labels",
+            hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
     with operation(ctx, SwarmOperation) as work:
-        new = dict(text.split("=", 1) for text in labels)
-        change_labels(work, work.cluster.node(node), new, removed)
+        new_labels = dict(text.split("=", 1) for text in labels)
+        change_labels(work, work.cluster.node(node), new_labels, removed)
 
 
 @command.command("promote")
@@ -159,7 +159,7 @@ def promote(ctx: click.Context, /, node: str) -> None:
 
 @command.command("demote")
 @node_argument
-@click.option("--force", is_flag=True, help="Demote it even if the cluster loses fault tolerance.")
+@click.option("--force", is_flag=True, help="Demote even if the cluster loses fault tolerance.")
 @common_options
 @click.pass_context
 def demote(ctx: click.Context, /, node: str, force: bool) -> None:
@@ -179,7 +179,7 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
 @click.option(
     "--force",
     is_flag=True,
-    help="Remove it even if it does not respond, or if the cluster loses fault tolerance.",
+    help="Remove the node even if it does not respond, or if the cluster loses fault tolerance.",
 )
 @yes_option
 @timeout_option
@@ -206,7 +206,7 @@ def remove(ctx: click.Context, /, node: str, force: bool, yes: bool, timeout: fl
 @command.command("replace")
 @node_argument
 @click.option("--release", metavar="NAME", help="Debian release of the new machine.")
-@click.option("--force", is_flag=True, help="Replace it even if it does not respond.")
+@click.option("--force", is_flag=True, help="Replace the node even if it does not respond.")
 @yes_option
 @timeout_option
 @common_options

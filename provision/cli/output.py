@@ -43,7 +43,7 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
 
 
 def steps(commands: Sequence[tuple[str, str]]) -> None:
-    """Print useful next commands with their purpose. They contain --cluster if it was used."""
+    """Print suggested next commands with their purpose. Add --cluster if the user passed it."""
     options = settings(click.get_current_context())
     commands = [(options.with_cluster(command), purpose) for command, purpose in commands]
     width = max(len(command) for command, _ in commands)

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from provision.transport.session import Sessions
 
 
-def _profile(ctx: click.Context, option: click.Parameter, value: str | None) -> str | None:
+def _validate_profile(ctx: click.Context, option: click.Parameter, value: str | None) -> str | None:
     if value and not value.endswith((".json", ".html")):
         raise click.BadParameter(
             f"'{value}' is not a .json or .html file; write --profile=FILE, or put --profile after "
@@ -48,7 +48,8 @@ def _profile(ctx: click.Context, option: click.Parameter, value: str | None) -> 
 def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
     """Add the argument ``problems``: a subscriber that reports error locations to CI, or None.
 
-    It is active during the whole command, because most errors in playbooks occur before the run.
+    The subscriber is active during the whole command, because most errors in playbooks occur before
+    the run.
     """
 
     @click.option(
@@ -83,7 +84,7 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
     "--forks",
     type=click.IntRange(1),
     metavar="N",
-    help="Number of hosts at the same time. [default: 50]",
+    help="Number of hosts to run on in parallel. [default: 50]",
 )
 @connection_options
 @click.option("--start-at-task", metavar="NAME", help="Skip the tasks before this one.")
@@ -119,10 +120,10 @@ def _reports_problems(command: Callable[..., int]) -> Callable[..., int]:
     is_flag=False,
     flag_value="",
     metavar="[=FILE]",
-    callback=_profile,
+    callback=_validate_profile,
     is_eager=True,
-    help="Show how long tasks take, or write it to a file: .json for Chrome's trace viewer, or "
-    ".html.",
+    help="Show how long tasks take, or write the times to a file: .json for Chrome's trace "
+    "viewer, or .html.",
 )
 @scheduler_options
 @extra_vars_option
@@ -211,9 +212,9 @@ def command(
         sessions: Sessions
         if dask_cluster is None:
             sessions = stack.enter_context(SessionPool())
-            loaded = reader.playbooks_while_connecting(inventory, options, sessions)
+            loaded_playbooks = reader.playbooks_while_connecting(inventory, options, sessions)
         else:
-            loaded = reader.playbooks()
+            loaded_playbooks = reader.playbooks()
             sessions = stack.enter_context(remote_sessions(dask_cluster))
         reader.use_vars_plugins(inventory)
         from provision import report
@@ -230,15 +231,17 @@ def command(
         if common.record is not None:
             subscribers.append(common.record)
         if profile is not None:
-            measured = report.profile(Path(profile) if profile else None)
-            subscribers.append(stack.enter_context(measured))
+            profiler = report.profile(Path(profile) if profile else None)
+            subscribers.append(stack.enter_context(profiler))
         for deferred in reader.deferred:
             effect = "" if isinstance(deferred, IgnoredKeyword) else "; this task fails if it runs"
             warning = Warned(message=f"{deferred.message}{effect}", location=deferred.at)
             for subscriber in subscribers:
                 subscriber(warning)
-        finished = run(loaded, inventory, options, sessions=sessions, subscribers=subscribers)
-    return finished.exit_code
+        result = run(
+            loaded_playbooks, inventory, options, sessions=sessions, subscribers=subscribers
+        )
+    return result.exit_code
 
 
 def _ansible_arguments(
@@ -248,9 +251,9 @@ def _ansible_arguments(
     values: Mapping[str, Any],
 ) -> dict[str, Any]:
     """Return the command-line options under Ansible's names, without passwords."""
-    same = ("check", "diff", "tags", "skip_tags", "forks", "timeout", "start_at_task", "verbosity")
+    names = ("check", "diff", "tags", "skip_tags", "forks", "timeout", "start_at_task", "verbosity")
     return {
-        **{name: values[name] for name in same},
+        **{name: values[name] for name in names},
         "args": tuple(map(str, playbooks)),
         "connection": values["connection"] or "ssh",
         "extra_vars": tuple(text for text in extra_vars if "_pass" not in text),

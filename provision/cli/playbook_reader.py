@@ -121,7 +121,7 @@ class PlaybookReader:
         return configured_catalog(self._configured).foreign.collections.playbook(str(path)) or path
 
     def use_vars_plugins(self, inventory: Inventory) -> None:
-        """Add the variables of vars plugins to an inventory. Call it after ``playbooks``."""
+        """Add the variables of vars plugins to an inventory. Call this after ``playbooks``."""
         if self._has_vars_plugins():
             from provision.runner.variables.vars_plugins import VarsPlugins
 
@@ -143,9 +143,11 @@ class PlaybookReader:
     def _has_vars_plugins(self) -> bool:
         from provision.templating.plugins import PLUGINS
 
-        own = {"host_group_vars", "ansible.builtin.host_group_vars"}
-        enabled = set(self._configured.get("vars_enabled", ())) - own
-        return bool(enabled) or any(any(path.glob("*.py")) for path in PLUGINS.folders("vars"))
+        builtin_plugins = {"host_group_vars", "ansible.builtin.host_group_vars"}
+        enabled_plugins = set(self._configured.get("vars_enabled", ())) - builtin_plugins
+        return bool(enabled_plugins) or any(
+            any(path.glob("*.py")) for path in PLUGINS.folders("vars")
+        )
 
     def playbooks_while_connecting(
         self, inventory: Inventory, options: RunOptions, pool: SessionPool

@@ -32,9 +32,9 @@ _COMMANDS = frozenset({"command", "raw", "script", "shell"})
 @click.option("-a", "--args", "arguments", default="", metavar="ARGS",
               help="A command, or the module's parameters as NAME=VALUE or JSON.")  # fmt: skip
 @sources_option
-@click.option("-b", "--become", is_flag=True, help="Run it as root.")
+@click.option("-b", "--become", is_flag=True, help="Run as root.")
 @click.option("-f", "--forks", type=click.IntRange(1), metavar="N",
-              help="Number of hosts at the same time. [default: 50]")  # fmt: skip
+              help="Number of hosts to run on in parallel. [default: 50]")  # fmt: skip
 @click.option("-o", "--one-line", is_flag=True, help="Print one line per host.")
 @common_options
 @click.pass_context

@@ -63,7 +63,7 @@ _OPTIONS = (
 
 
 def shape_options(function: F) -> F:
-    """Add the options. ``shape_from`` reads them."""
+    """Add the options that describe a cluster. ``shape_from`` reads them."""
     for option in reversed(_OPTIONS):
         function = option(function)
     return function

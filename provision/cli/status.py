@@ -30,34 +30,34 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
     """Show the cluster's nodes and their health.
 
     The exit code is 0 if every machine runs and every check passes, otherwise 2. If a command can
-    repair the cluster, it is on the last line. -v lists all checks, including those that fail
-    because a node is stopped or new.
+    repair the cluster, the last line shows that command. -v lists all checks, including those that
+    fail because a node is stopped or new.
     """
     from provision.cluster.status import status
 
-    code = 0
+    exit_code = 0
     try:
         while True:
-            current = status(settings(ctx).workspace, settings(ctx).cluster)
-            code = 0 if current.healthy else 2
+            cluster_status = status(settings(ctx).workspace, settings(ctx).cluster)
+            exit_code = 0 if cluster_status.healthy else 2
             if watch:
                 click.clear()
             if as_json:
-                click.echo(json.dumps(_document(current), indent=2))
+                click.echo(json.dumps(_document(cluster_status), indent=2))
             else:
-                _show(current, settings(ctx))
+                _show(cluster_status, settings(ctx))
             if not watch:
-                return code
+                return exit_code
             time.sleep(_REFRESH_INTERVAL)
     except KeyboardInterrupt:
         if not watch:
             raise
-        return code
+        return exit_code
 
 
-def _show(current: Status, options: Settings) -> None:
-    origin = f"imported from {current.origin}" if current.origin else current.cluster.driver.name
-    heading(f"cluster {current.cluster.name} ({origin})")
+def _show(status: Status, options: Settings) -> None:
+    origin = f"imported from {status.origin}" if status.origin else status.cluster.driver.name
+    heading(f"cluster {status.cluster.name} ({origin})")
     table(
         ("NODE", "ADDRESS", "MACHINE", "SYSTEM", "DOCKER", "SWARM", "CONSUL"),
         [
@@ -65,17 +65,17 @@ def _show(current: Status, options: Settings) -> None:
                 *(node.name, node.address, node.state, node.system),
                 *(node.docker.partition("+")[0], node.swarm, node.consul),
             )
-            for node in current.nodes
+            for node in status.nodes
         ],
     )
     click.echo()
-    if current.certificates:
-        click.echo(f"first to expire: {current.certificates[0]}")
-    _show_checks(current, options)
-    if repair := current.repair:
+    if status.certificates:
+        click.echo(f"first to expire: {status.certificates[0]}")
+    _show_checks(status, options)
+    if repair := status.repair:
         steps([repair])
         return
-    node = current.nodes[0].name
+    node = status.nodes[0].name
     steps(
         [
             (f"provision ssh {node}", "open a shell on a node"),
@@ -85,48 +85,52 @@ def _show(current: Status, options: Settings) -> None:
     )
 
 
-def _show_checks(current: Status, options: Settings) -> None:
+def _show_checks(status: Status, options: Settings) -> None:
     """Show node faults, other findings, and the number of checks that passed.
 
     With -v, also show checks that passed, and findings caused by node faults.
     """
     from provision.cluster.status import Explanations
 
-    explanations = Explanations(current.nodes)
+    explanations = Explanations(status.nodes)
     lines: list[str] = []
-    for check in current.checks:
+    for check in status.checks:
         findings = [str(finding) for finding in check.findings]
         unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
-        failed = click.style("FAIL", fg="red")
-        visible = findings if options.verbosity else unexplained
-        lines += [f"{failed}  {options.with_cluster(finding)}" for finding in visible]
+        fail_mark = click.style("FAIL", fg="red")
+        visible_findings = findings if options.verbosity else unexplained
+        lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:
             lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
     for line in explanations.lines():
         click.secho(line, fg="red")
     for line in lines:
         click.echo(line)
-    passed = Counter(c.name.partition(".")[0] for c in current.checks if not c.findings)
-    if passed:
-        areas = ", ".join(f"{area} {count}" for area, count in passed.items())
-        click.secho(f"{quantity(passed.total(), 'check')} passed: {areas}", fg="green")
+    passed_by_area = Counter(c.name.partition(".")[0] for c in status.checks if not c.findings)
+    if passed_by_area:
+        areas = ", ".join(f"{area} {count}" for area, count in passed_by_area.items())
+        click.secho(f"{quantity(passed_by_area.total(), 'check')} passed: {areas}", fg="green")
 
 
-def _document(current: Status) -> dict[str, Any]:
+def _document(status: Status) -> dict[str, Any]:
     return {
-        "cluster": current.cluster.name,
-        "driver": current.cluster.driver.name,
-        "healthy": current.healthy,
-        "repair": current.repair[0] if current.repair else None,
+        "cluster": status.cluster.name,
+        "driver": status.cluster.driver.name,
+        "healthy": status.healthy,
+        "repair": status.repair[0] if status.repair else None,
         "nodes": [
-            {field: getattr(node, field) for field in node.__slots__} for node in current.nodes
+            {field: getattr(node, field) for field in node.__slots__} for node in status.nodes
         ],
         "certificates": [
-            {"what": c.subject, "days": int(c.days), "misses": c.misses}
-            for c in current.certificates
+            {"what": expiry.subject, "days": int(expiry.days), "misses": expiry.misses}
+            for expiry in status.certificates
         ],
         "checks": [
-            {"name": p.name, "description": p.description, "findings": [str(f) for f in p.findings]}
-            for p in current.checks
+            {
+                "name": check.name,
+                "description": check.description,
+                "findings": [str(finding) for finding in check.findings],
+            }
+            for check in status.checks
         ],
     }

@@ -43,17 +43,19 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
     from provision.cluster.swarm.credentials import mask, read_tokens
 
     with operation(ctx, SwarmOperation, exclusive=False) as work:
-        current = read_tokens(work)
+        join_tokens = read_tokens(work)
     visible_tokens = {
         name: token if show else mask(token)
-        for name, token in current.by_role.items()
+        for name, token in join_tokens.by_role.items()
         if role in (name, "both")
     }
     if as_json:
-        click.echo(json.dumps({"address": current.address, "tokens": visible_tokens}, indent=2))
+        click.echo(json.dumps({"address": join_tokens.address, "tokens": visible_tokens}, indent=2))
         return
     table(("ROLE", "TOKEN"), list(visible_tokens.items()))
-    click.echo(f"\nto join, run on the new node: docker swarm join --token TOKEN {current.address}")
+    click.echo(
+        f"\nto join, run on the new node: docker swarm join --token TOKEN {join_tokens.address}"
+    )
 
 
 @command.command("rotate-tokens")
@@ -131,7 +133,7 @@ def unlock(ctx: click.Context, /) -> None:
 def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     """Print or replace the unlock key.
 
-    Old keys are kept, because a manager that is off during the replacement still needs one.
+    Old keys are kept, because a manager that is down during the rotation still needs one.
     """
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm import autolock
@@ -216,8 +218,8 @@ def backup(
 ) -> None:
     """Save the swarm's state to a file.
 
-    It contains nodes, services, networks, configs, secrets, and the certificate authority. Docker
-    on the chosen manager, and its containers, stop for a few seconds.
+    The backup contains nodes, services, networks, configs, secrets, and the certificate authority.
+    On the chosen manager, Docker and its containers stop for a few seconds.
 
     Keep FILE secret: anyone who has it can control the swarm. It is encrypted if you give a vault
     password; `ansible-vault decrypt` decrypts it to a .tar.gz archive.
@@ -231,8 +233,8 @@ def backup(
         work.settle()
     for line in summary.lines():
         click.echo(line)
-    encrypted = "encrypted" if vault else "not encrypted"
-    click.echo(f"saved a backup of cluster {summary.cluster} to {file}, {encrypted}")
+    encryption = "encrypted" if vault else "not encrypted"
+    click.echo(f"saved a backup of cluster {summary.cluster} to {file}, {encryption}")
 
 
 @command.command("restore")

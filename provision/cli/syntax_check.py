@@ -96,7 +96,7 @@ class SyntaxCheck:
             raise
         if not self._is_new(path.resolve(), task.role):
             return
-        included = load_tasks(
+        included_nodes = load_tasks(
             path,
             self.catalog,
             settings=_inherited_settings(task),
@@ -108,7 +108,7 @@ class SyntaxCheck:
             errors=self.findings,
             variables=self._variables,
         )
-        self._check_nodes(included, base, handlers=handlers)
+        self._check_nodes(included_nodes, base, handlers=handlers)
 
     def _check_role(self, task: Task, base: Path) -> None:
         name = str(task.args.get("name") or task.args.get("role"))
@@ -118,7 +118,7 @@ class SyntaxCheck:
         if not self._is_new(name, tuple(parts.items()), task.role):
             return
         try:
-            loaded = load_role(
+            role = load_role(
                 name,
                 self.catalog,
                 at=task.at,
@@ -134,7 +134,7 @@ class SyntaxCheck:
             if task.settings.when and error.at == task.at:  # The missing role may not be needed.
                 return
             raise
-        for part in loaded.in_order():
+        for part in role.in_order():
             self._check_nodes(part.nodes, base)
             self._check_nodes(part.handlers, base, handlers=True)
 

@@ -16,9 +16,9 @@ from provision.errors import UsageError, did_you_mean
 def command(ctx: click.Context, /, name: str | None) -> None:
     """Select the cluster for all following commands.
 
-    Commands use the first of these clusters: the one in --cluster, in PROVISION_CLUSTER, in the
-    provision.yaml of the current folder, the one selected with this command, or `swarm`. Without
-    NAME, this command prints the current cluster.
+    Commands choose their cluster in this order: --cluster, PROVISION_CLUSTER, the provision.yaml in
+    the current folder, the cluster selected with this command, and finally `swarm`. Without NAME,
+    this command prints the current cluster.
     """
     from provision.cluster.project_file import FILE
     from provision.cluster.workspace import select_cluster, workspaces

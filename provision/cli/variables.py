@@ -1,4 +1,4 @@
-"""The option -e / --extra-vars, in the format of ansible-playbook."""
+"""The -e / --extra-vars option, in the format of ansible-playbook."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def extra_vars_option(function: F) -> F:
-    """Add the repeatable option -e. ``parse_extra_vars`` reads it."""
+    """Add the repeatable -e option. ``parse_extra_vars`` reads it."""
     return click.option(
         "-e",
         "--extra-vars",
@@ -29,7 +29,7 @@ def extra_vars_option(function: F) -> F:
 
 
 def parse_extra_vars(values: tuple[str, ...], vault: Vault | None = None) -> dict[str, Any]:
-    """Return all variables that were given. Later ones override earlier ones.
+    """Return the variables of all -e options. Later ones override earlier ones.
 
     Parameters:
         vault: decrypts encrypted files.
@@ -49,22 +49,22 @@ def _parse(value: str, vault: Vault | None) -> dict[str, Any]:
     from provision.located import parse_yaml
 
     if value.startswith("@"):
-        loaded = read_yaml(_file(value[1:]), vault)
+        variables = read_yaml(_file(value[1:]), vault)
     elif value.lstrip().startswith(("{", "[")) or ": " in value.split("=", 1)[0]:
         try:
-            loaded = parse_yaml(value, "--extra-vars", trusted=True)
+            variables = parse_yaml(value, "--extra-vars", trusted=True)
         except DataError as error:
             raise UsageError(f"-e {value!r} is not YAML or JSON: {error}") from None
     else:
-        loaded = _pairs(value)
-    if loaded is None:
+        variables = _pairs(value)
+    if variables is None:
         return {}
-    if not isinstance(loaded, dict):
+    if not isinstance(variables, dict):
         raise UsageError(
             f"-e {value!r} is not a mapping",
             hint="write -e key=value, -e '{\"key\": 1}' or -e @file.yml",
         )
-    return dict(loaded)
+    return dict(variables)
 
 
 def _file(name: str) -> Path:
@@ -81,6 +81,6 @@ def _pairs(value: str) -> dict[str, str]:
         pairs = [text.partition("=") for text in shlex.split(value)]
     except ValueError as error:
         raise UsageError(f"-e {value!r}: {error}") from None
-    if incomplete := [key for key, equals, _ in pairs if not equals]:
-        raise UsageError(f"-e {value!r}: '{incomplete[0]}' has no value", hint="write -e key=value")
+    if bare_keys := [key for key, equals, _ in pairs if not equals]:
+        raise UsageError(f"-e {value!r}: '{bare_keys[0]}' has no value", hint="write -e key=value")
     return {key: trust(text) for key, _, text in pairs}

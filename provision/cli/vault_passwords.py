@@ -101,17 +101,17 @@ def password_from(source: str, kind: str, name: str = _DEFAULT_ID) -> str:
 
     Parameters:
         kind: the purpose of the password, for messages.
-        name: the vault ID that scripts get.
+        name: the vault ID to pass to ``*-client`` scripts.
 
     Raises:
         UsageError: the file cannot be read, the script fails, or the password is empty.
     """
     try:
         path = Path(source).expanduser()
-        missing = not path.is_file()
+        is_missing = not path.is_file()
     except (OSError, RuntimeError, ValueError):  # The text is not a valid path.
-        missing = True
-    if missing:
+        is_missing = True
+    if is_missing:
         raise UsageError(f"the {kind} password file {source} does not exist")
     if os.access(path, os.X_OK):
         password = _from_script(path, kind, name)

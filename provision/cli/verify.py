@@ -75,11 +75,11 @@ def command(
         from provision.report.record import CheckRecord
 
         common.record.checks += [CheckRecord(**asdict(result)) for result in verdict.results]
-    failed = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
+    failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
     for line in report.explanations.lines():
         click.secho(line, fg="red")
-    click.secho(_summary(verdict.results), fg="red" if failed else "green", bold=True)
-    if failed and (command := repair(report.nodes, failed)):
+    click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
+    if failed_checks and (command := repair(report.nodes, failed_checks)):
         steps([command])
     return verdict.exit_code
 
@@ -88,16 +88,16 @@ class _AreaReport:
     """Show each area of checks as a phase of the command, with its failures.
 
     Parameters:
-        addressed: adds --cluster to the commands in a text, if the user named a cluster.
+        with_cluster: adds --cluster to the commands in a text, if the user named a cluster.
 
     Attributes:
         nodes: the status of the nodes when the checks began.
         explanations: the faults of nodes that explain failed checks.
     """
 
-    def __init__(self, output: CommandOutput, addressed: Callable[[str], str]) -> None:
+    def __init__(self, output: CommandOutput, with_cluster: Callable[[str], str]) -> None:
         self._output = output
-        self._addressed = addressed
+        self._with_cluster = with_cluster
         self._set_nodes(())
         self._phases: dict[str, PhaseOutput] = {}
         self._sizes: Mapping[str, int] = {}
@@ -121,8 +121,8 @@ class _AreaReport:
         if result.outcome == "failed":
             lines = result.message.splitlines()
             unexplained = self.explanations.unexplained(result.area, lines)
-            visible = [name, *lines] if self._output.verbosity else unexplained
-            for number, line in enumerate(map(self._addressed, visible)):
+            visible_lines = [name, *lines] if self._output.verbosity else unexplained
+            for number, line in enumerate(map(self._with_cluster, visible_lines)):
                 phase.write([Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")])
         elif self._output.verbosity:
             mark = "ok" if result.outcome == "passed" else "skip"

@@ -75,9 +75,13 @@ def phases(parts: Sequence[str], *, parallel: bool) -> list[Phase[Work] | list[P
         "consul": Phase("Consul", form_consul),
         "swarm": Phase("Swarm", form_swarm),
     }
-    forming = [phase for part, phase in phase_of.items() if part in parts]
-    copying = [Phase("Images", copy_images)] if "swarm" in parts else []
-    return [Phase("Connections", connect), *([forming] if parallel else forming), *copying]
+    forming_phases = [phase for part, phase in phase_of.items() if part in parts]
+    image_phases = [Phase("Images", copy_images)] if "swarm" in parts else []
+    return [
+        Phase("Connections", connect),
+        *([forming_phases] if parallel else forming_phases),
+        *image_phases,
+    ]
 
 
 def bootstrap(
@@ -99,23 +103,23 @@ def bootstrap(
         output: shows the phases.
         check: do a dry run.
         declared: new values of the shape's insecure_consul, autolock and drain_managers; None
-            keeps the present value.
+            keeps the current value.
         project, variables: as for ``up``.
 
     Raises:
         UsageError: a machine or its software is missing.
         MachineError: a playbook failed, or a check did not pass in time.
     """
-    changed: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
+    changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
     with SessionPool() as sessions, Cluster.open_for_change(workspace, name) as cluster:
         cluster.use_settings(project, variables)
         work = Work(cluster, sessions, output or CommandOutput(), check)
         # With new values or autolock, the saved state changes after each playbook, so the parts
         # cannot run in parallel.
-        parallel = not changed and cluster.shape.autolock is None and not check
+        parallel = not changes and cluster.shape.autolock is None and not check
         if "consul" not in parts:
             work.consul_started.set()
-        with _declare_with_rollback(work, changed):
+        with _declare_with_rollback(work, changes):
             run_phases(phases(parts, parallel=parallel), work, dry_run=check)
         if not check:
             cluster.project.store_variables(cluster.store)
@@ -169,9 +173,9 @@ def form_swarm(work: Work, output: PhaseOutput) -> None:
 
 
 def _roles(work: Work, *roles: str) -> str:
-    """Return how many nodes have each of these roles, without roles that no node has."""
-    present = [role for node in work.cluster.nodes for role in (node.consul, node.swarm)]
-    return ", ".join(quantity(present.count(role), role) for role in roles if role in present)
+    """Return how many nodes have each of these roles, omitting roles that no node has."""
+    node_roles = [role for node in work.cluster.nodes for role in (node.consul, node.swarm)]
+    return ", ".join(quantity(node_roles.count(role), role) for role in roles if role in node_roles)
 
 
 def copy_images(work: Work, output: PhaseOutput) -> None:
@@ -244,19 +248,19 @@ def _save_unlock_key(work: Work, *, failed: bool) -> None:
 
 
 @contextmanager
-def _declare_with_rollback(work: Work, changed: Mapping[str, Any]) -> Iterator[None]:
+def _declare_with_rollback(work: Work, changes: Mapping[str, Any]) -> Iterator[None]:
     """Declare new values of the shape, and restore the old ones if no node has applied them."""
     cluster = work.cluster
     cluster.require_machines()
-    previous = cluster.shape
-    cluster.shape = dataclasses.replace(previous, **changed)
+    previous_shape = cluster.shape
+    cluster.shape = dataclasses.replace(previous_shape, **changes)
     cluster.save()
     consul_tls.ensure(cluster)
     try:
         yield
     finally:
-        if cluster.shape != previous and (work.check or not _may_be_applied(work.runs)):
-            cluster.shape = previous
+        if cluster.shape != previous_shape and (work.check or not _may_be_applied(work.runs)):
+            cluster.shape = previous_shape
             cluster.save()
             consul_tls.ensure(cluster)
 
@@ -264,7 +268,7 @@ def _declare_with_rollback(work: Work, changed: Mapping[str, Any]) -> Iterator[N
 def _may_be_applied(runs: Sequence[RunFinished]) -> bool:
     """Return whether nodes may have the declared values.
 
-    They do not if a playbook failed before it changed anything.
+    No node has them if a playbook failed before it changed anything.
     """
     failed = any(run.exit_code for run in runs)
     changed = any(tally.changed for run in runs for tally in run.recap.values())

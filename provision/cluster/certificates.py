@@ -73,14 +73,14 @@ def new_authority(name: str) -> Pair:
     """
     key = ec.generate_private_key(ec.SECP256R1())
     subject = _name(f"{name} certificate authority")
-    built = (
+    certificate = (
         _builder(subject, subject, key.public_key(), AUTHORITY_DAYS)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(signs=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
         .sign(key, hashes.SHA256())
     )
-    return _pair(built, key)
+    return _pair(certificate, key)
 
 
 def new_server(authority: Pair, names: Iterable[str]) -> Pair:
@@ -121,7 +121,7 @@ def _leaf(
     signer = serialization.load_pem_private_key(authority.key.encode(), password=None)
     assert isinstance(signer, ec.EllipticCurvePrivateKey)
     key = ec.generate_private_key(ec.SECP256R1())
-    built = (
+    builder = (
         _builder(_name(subject), issuer.subject, key.public_key(), LEAF_DAYS)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs=False), critical=True)
@@ -131,8 +131,8 @@ def _leaf(
         )
     )
     if alternatives is not None:
-        built = built.add_extension(alternatives, critical=False)
-    return _pair(built.sign(signer, hashes.SHA256()), key)
+        builder = builder.add_extension(alternatives, critical=False)
+    return _pair(builder.sign(signer, hashes.SHA256()), key)
 
 
 def _builder(

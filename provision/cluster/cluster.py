@@ -84,8 +84,8 @@ class Cluster:
         try:
             shape = Shape(**state.shape)
             check_types(shape, Shape, "the shape")
-            declared = {spec.name for spec in shape.specs(store.name)}
-            if undeclared := state.machines.keys() - declared:
+            declared_names = {spec.name for spec in shape.specs(store.name)}
+            if undeclared := state.machines.keys() - declared_names:
                 raise ValueError(f"the shape has no machine {min(undeclared)}")
         except (TypeError, ValueError, KeyError, AttributeError, UsageError) as error:
             raise store.damaged(error) from error
@@ -212,7 +212,7 @@ class Cluster:
     def node(self, name_or_number: str) -> Node:
         """Return a node by its name or number.
 
-        Its address is "" if its machine does not exist.
+        The node's address is "" if its machine does not exist.
 
         Raises:
             UsageError: the node does not exist.
@@ -276,17 +276,17 @@ class NoSuchCluster(UsageError):
 
 def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
     """Return the error for a missing cluster. Its hint contains the names of existing clusters."""
-    declared = False
+    is_declared = False
     with suppress(DataError):  # The file may be irrelevant, because --cluster has priority.
-        declared = read_project_file(Path.cwd()).name == store.name
+        is_declared = read_project_file(Path.cwd()).name == store.name
     names = ClusterStore.names(store.root)
-    select = "" if declared else ", or `provision use NAME` to select another one"
-    existing = f"{select}; existing clusters: {', '.join(names)}" if names else ""
-    source = f", which ./{FILE} names" if declared else f" in {store.root}"
+    use_hint = "" if is_declared else ", or `provision use NAME` to select another one"
+    existing_hint = f"{use_hint}; existing clusters: {', '.join(names)}" if names else ""
+    source = f", which ./{FILE} names" if is_declared else f" in {store.root}"
     return NoSuchCluster(
         f"there is no cluster '{store.name}'{source}",
-        hint=(None if declared else did_you_mean(store.name, names))
-        or f"run `provision up` to create it{existing}",
+        hint=(None if is_declared else did_you_mean(store.name, names))
+        or f"run `provision up` to create it{existing_hint}",
     )
 
 
@@ -312,12 +312,14 @@ def declared_shape(state: ClusterState | None, options: Mapping[str, Any], name:
         return declare(options, None, name)
     if state.machines:
         return declare(options, Shape(**state.shape).as_created(), name)
-    new = {key: value for key, value in options.items() if value is not None}
+    new_values = {key: value for key, value in options.items() if value is not None}
     # These saved values were derived from options that have now changed.
-    outdated = {"managers", "numbers", "leaders"} if "nodes" in new else set()
-    outdated |= {"image", "releases"} if new.keys() & {"release", "node_releases"} else set()
-    saved = {key: value for key, value in state.shape.items() if key not in outdated}
-    return declare({**saved, **new}, None, name)
+    outdated_keys = {"managers", "numbers", "leaders"} if "nodes" in new_values else set()
+    outdated_keys |= (
+        {"image", "releases"} if new_values.keys() & {"release", "node_releases"} else set()
+    )
+    saved_values = {key: value for key, value in state.shape.items() if key not in outdated_keys}
+    return declare({**saved_values, **new_values}, None, name)
 
 
 GOSSIP_KEY = "consul_gossip_key"
@@ -326,9 +328,9 @@ ACL_SEED = "consul_acl_seed"
 
 
 def with_new_secrets(present: Mapping[str, str]) -> dict[str, str]:
-    """Return the present secrets together with new ones for those that are missing.
+    """Return the existing secrets, and generate the missing ones.
 
-    They have the format of ``consul keygen``:
+    New secrets have the format of ``consul keygen``:
     https://developer.hashicorp.com/consul/commands/keygen
     """
     return {name: new_secret() for name in (GOSSIP_KEY, ACL_SEED)} | dict(present)

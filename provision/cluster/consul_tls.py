@@ -66,7 +66,7 @@ def issue(
     datacenter: str,
     renew: bool = False,
 ) -> Sequence[str]:
-    """Do the same as ``ensure`` for any servers, given their names and addresses.
+    """Issue certificates as ``ensure`` does, for any servers with these names and addresses.
 
     This never replaces the authority, because nodes must trust a new one before it is used.
     Use ``rotate`` to replace it.

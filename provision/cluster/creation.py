@@ -23,13 +23,13 @@ def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) 
     Raises:
         UsageError, MachineError: see ``Driver.prepare``.
     """
-    previous = cluster.store.read()
+    previous_state = cluster.store.read()
     cluster.save()
     try:
         cluster.driver.prepare(cluster.spec, specs, progress)
     except ProvisionError as error:
-        if previous is not None:
-            Cluster.from_state(cluster.store, previous).save()
+        if previous_state is not None:
+            Cluster.from_state(cluster.store, previous_state).save()
             raise
         with suppress(MachineError):  # If the cleanup fails, `down` needs the state.
             if not isinstance(error, UsageError):  # A UsageError means that nothing was created.
@@ -45,19 +45,19 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
     Raises:
         MachineError: some machines could not be created. The others exist.
     """
-    running = {m.name for m in cluster.driver.machines(cluster.spec) if m.state == "running"}
+    running_names = {m.name for m in cluster.driver.machines(cluster.spec) if m.state == "running"}
     specs_by_name = {spec.name: spec for spec in specs}
-    saving = Lock()
+    save_lock = Lock()
 
     def create(name: str) -> None:
         try:
             endpoint = cluster.driver.create(cluster.spec, specs_by_name[name], progress)
         except ProvisionError:
-            with saving:
+            with save_lock:
                 cluster.endpoints.pop(name, None)
                 cluster.save()
             raise
-        with saving:
+        with save_lock:
             cluster.endpoints[name] = endpoint
             cluster.save()
 
@@ -70,7 +70,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
             f"the driver '{cluster.driver.name}' stopped working: {reason}", hint=fix
         )
     raise_failures(failures, "could not be created")
-    return [spec.name for spec in specs if spec.name not in running]
+    return [spec.name for spec in specs if spec.name not in running_names]
 
 
 def _save_proxies(cluster: Cluster, progress: Progress) -> None:

@@ -54,7 +54,9 @@ def down(
             return []
         state = store.read()
         cluster = (
-            Cluster.from_state(store, state) if state else _without_state(store, has_directory)
+            Cluster.from_state(store, state)
+            if state
+            else _reconstruct_cluster(store, has_directory)
         )
         spec = cluster.spec
         names = [machine.name for machine in cluster.driver.machines(spec)]
@@ -66,13 +68,13 @@ def down(
         accept(f"Remove cluster '{name}', {contents}?{note}")
         released = release(cluster, adopted) if adopted else set()
         # A declared machine may have left volumes or files even if the machine does not exist.
-        declared = [] if state is None else [spec.name for spec in cluster.shape.specs(name)]
+        declared_names = [] if state is None else [spec.name for spec in cluster.shape.specs(name)]
 
         def destroy(machine: str) -> None:
             try:
                 cluster.driver.destroy(spec, machine)
             except UsageError:
-                # Somebody else may have created a machine with a declared name. It must stay.
+                # A machine with a declared name may belong to someone else, so it must stay.
                 if machine in names:
                     raise
                 return
@@ -83,13 +85,13 @@ def down(
                     machine, "not part of the cluster any more" if machine in adopted else "removed"
                 )
 
-        if failures := on_each_machine(list(dict.fromkeys([*names, *declared])), destroy):
+        if failures := on_each_machine(list(dict.fromkeys([*names, *declared_names])), destroy):
             errors = "; ".join(f"{machine}: {error}" for machine, error in failures.items())
             raise MachineError(
                 f"some machines could not be removed: {errors}", hint="run `provision down` again"
             )
         cluster.driver.cleanup(spec)
-        for machine in dict.fromkeys([*names, *declared]):
+        for machine in dict.fromkeys([*names, *declared_names]):
             remove_context(ClusterMachine(cluster, machine))
         store.remove()
     return names
@@ -161,15 +163,15 @@ def _forget(store: ClusterStore, progress: Progress) -> None:
     store.remove()
 
 
-def _without_state(store: ClusterStore, has_directory: bool) -> Cluster:
-    """Reconstruct a cluster whose state is lost from the machines that available drivers find.
+def _reconstruct_cluster(store: ClusterStore, has_directory: bool) -> Cluster:
+    """Reconstruct a cluster without saved state, using the machines that available drivers find.
 
     Parameters:
         has_directory: whether the cluster's directory exists. If not, only the labels of Docker
             containers can identify its machines.
     """
-    main = choose_driver()[0] if has_directory else "docker"
-    cluster = Cluster(store, Shape(), get_driver(main, {}), {}, None, {})
+    main_driver = choose_driver()[0] if has_directory else "docker"
+    cluster = Cluster(store, Shape(), get_driver(main_driver, {}), {}, None, {})
     if not has_directory:
         if cluster.driver.check():
             raise no_such_cluster(store)
@@ -177,7 +179,7 @@ def _without_state(store: ClusterStore, has_directory: bool) -> Cluster:
     drivers: dict[str, Driver] = {}
     for name in driver_names():
         driver = get_driver(name, {})
-        if name != main and not driver.check():
+        if name != main_driver and not driver.check():
             drivers |= {machine.name: driver for machine in driver.machines(cluster.spec)}
     if drivers:
         cluster.driver = CompositeDriver(cluster.driver, drivers)

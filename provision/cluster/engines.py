@@ -29,7 +29,7 @@ TIMEOUT = 60.0
 QUICK_TIMEOUT = 10.0
 """Seconds to wait for the response to a simple request, such as ``/version``."""
 
-# Ends when either side closes its connection. Clients of an Engine never close only one direction.
+# The script ends when either side closes its connection. Engine clients never half-close one.
 _BRIDGE_SCRIPT = """
 import os, socket, threading
 engine = socket.socket(socket.AF_UNIX)
@@ -70,7 +70,7 @@ def engine_of(cluster: Cluster, node: str) -> Engine:
     """Return a client of a node's Engine, after checking that the Engine answers.
 
     Raises:
-        Unreachable: it answers neither over TLS nor through SSH.
+        Unreachable: the Engine answers neither over TLS nor through SSH.
     """
     reasons = []
     for connect in (_over_tls, _over_ssh):
@@ -137,8 +137,8 @@ def get_over_tls(
 def _tls_engine(cluster: Cluster, node: str, timeout: float) -> Engine:
     files = tls.client_files(cluster, node)
     certificate, key = map(str, files.client)
-    trusted = Tls(True, str(files.authority[0]), certificate, key)
-    return Engine(cluster.endpoints[node].engine_url, timeout, tls=trusted)
+    tls_settings = Tls(True, str(files.authority[0]), certificate, key)
+    return Engine(cluster.endpoints[node].engine_url, timeout, tls=tls_settings)
 
 
 def _over_tls(cluster: Cluster, node: str) -> Engine:

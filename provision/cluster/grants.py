@@ -3,8 +3,7 @@
 Docker does not support revocation lists (https://github.com/moby/moby/issues/27778). It accepts
 every certificate that an authority in a file has signed. Each person therefore gets a separate
 authority, and revoking access removes this authority from the file. Docker reads the file only when
-it starts, so the file contains spare authorities from the beginning: granting access needs no
-restart.
+it starts. The file contains spare authorities, so that granting access needs no restart.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class Grant:
 
     @property
     def private_key(self) -> Path:
-        """Return the path of the generated SSH key. It is absent if a key was supplied."""
+        """Return the path of the generated SSH key. There is no file if a key was supplied."""
         return self.folder / "id_ed25519"
 
     @property
@@ -106,8 +105,8 @@ class Grants:
                 hint="use at most 64 letters, digits and . _ @ -, starting with a letter or digit",
             )
         grants = {grant.name: grant for grant in self.all()}
-        present = grants.pop(name, None)
-        if present is not None and present.revoked:
+        existing_grant = grants.pop(name, None)
+        if existing_grant is not None and existing_grant.revoked:
             raise UsageError(
                 f"the revocation of '{name}' is not complete",
                 hint=f"run `provision cluster revoke {name}` to complete it, then grant access "
@@ -123,7 +122,7 @@ class Grants:
                 )
         folder = self._folder / name
         self._ensure_certificate(name, folder)
-        if ssh_keys or present is None:
+        if ssh_keys or existing_grant is None:
             self._write_ssh_keys(name, folder, ssh_keys)
         self.write_variables()
         return self._load(folder)
@@ -144,7 +143,7 @@ class Grants:
         return "".join(path.read_text(encoding="ascii") for path in paths)
 
     def refill(self) -> None:
-        """Create missing spare authorities. The nodes need the new file afterwards."""
+        """Create missing spare authorities. The nodes must then get the new list."""
         for _ in range(SPARE_AUTHORITIES - len(self._spare_authorities())):
             identifier = secrets.token_hex(4)
             pair = certificates.new_authority(f"{self._store.name} guest {identifier}")
@@ -191,12 +190,12 @@ class Grants:
 
     def _write_ssh_keys(self, name: str, folder: Path, keys: Sequence[str]) -> None:
         """Write the public keys of a person. Without any, create a key pair."""
-        private = folder / "id_ed25519"
+        private_key = folder / "id_ed25519"
         if keys:
-            private.unlink(missing_ok=True)
+            private_key.unlink(missing_ok=True)
         else:
             text = ssh_files.new_private_key()
-            self._store.write_file(private, text)
+            self._store.write_file(private_key, text)
             keys = (ssh_files.public_key_line(text, "").strip(),)
         self._store.write_file(folder / "id.pub", "".join(f"{key} {name}\n" for key in keys))
 

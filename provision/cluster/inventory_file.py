@@ -79,8 +79,8 @@ def _no_proxy(subnet: str | None, nodes: Sequence[Node]) -> str:
 
 def _host_vars(node: Node, endpoint: Endpoint, known_hosts: Path) -> dict[str, Any]:
     # Both the shell and ssh split the value at spaces, so the path needs two pairs of quotes.
-    pinned = shlex.quote(f'UserKnownHostsFile="{known_hosts}"')
-    options = [f"-o {pinned}", "-o StrictHostKeyChecking=yes"]
+    known_hosts_option = shlex.quote(f'UserKnownHostsFile="{known_hosts}"')
+    options = [f"-o {known_hosts_option}", "-o StrictHostKeyChecking=yes"]
     if endpoint.jump_hosts:
         options.append(f"-o ProxyJump={','.join(endpoint.jump_hosts)}")
     variables: dict[str, Any] = {

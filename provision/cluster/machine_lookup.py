@@ -13,7 +13,7 @@ from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.store import ClusterStore
 
 OWN_CLUSTER = "machines"
-"""The cluster of machines that `machine create` creates without ``--cluster``."""
+"""The cluster to which `machine create` adds machines without ``--cluster``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,10 +79,10 @@ def all_machines(workspace: Path, cluster: str | None = None) -> list[ClusterMac
         cluster: return only machines of this cluster.
     """
     names = ClusterStore.names(workspace) if cluster is None else [cluster]
-    opened = [Cluster.open(workspace, name) for name in names]
+    open_clusters = [Cluster.open(workspace, name) for name in names]
     return [
         ClusterMachine(opened_cluster, name)
-        for opened_cluster in opened
+        for opened_cluster in open_clusters
         for name in opened_cluster.endpoints
     ]
 

@@ -52,7 +52,7 @@ def install(work: ConsulOperation, node: str | None) -> Node:
     nodes and to remove old ones.
 
     Parameters:
-        node: the name or number of the node for Prometheus. The default is the present one, or the
+        node: the name or number of the node for Prometheus. The default is the current one, or the
             first Consul server.
 
     Raises:

@@ -54,7 +54,7 @@ class Operation:
     subscribers: Sequence[Subscriber] = ()
 
     subject: ClassVar[str] = "the cluster"
-    """The name that messages use for the system that the operation works on."""
+    """The system that the operation works on, as named in messages."""
 
     repair_command: ClassVar[str] = "provision bootstrap"
     """The command that repairs the subject."""

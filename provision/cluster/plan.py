@@ -88,15 +88,15 @@ def plan(
     result = plan_of(store, state, declared_shape(state, options, name))
     if state is None:
         return result
-    busy = {
+    changing_nodes = {
         change.node for change in result.changes if change.verb in ("create", "start", "remove")
     }
     cluster = Cluster.from_state(store, state)
-    nodes = [node.name for node in cluster.nodes if node.name not in busy]
+    nodes = [node.name for node in cluster.nodes if node.name not in changing_nodes]
     cluster.use_settings(project, None)
     changes = list(_dry_run(cluster, nodes, ["install"], "configure")) if nodes else []
     if nodes and not result.changes:
-        # An imported cluster does not have the keys of Consul's servers, which the playbook copies.
+        # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
         parts = ["swarm"] if store.imported.exists() else ["consul", "swarm"]
         changes += _dry_run(cluster, nodes, parts, "update")
     return replace(result, changes=[*result.changes, *changes])
@@ -106,12 +106,12 @@ def _dry_run(
     cluster: Cluster, nodes: Sequence[str], playbooks: Sequence[str], verb: str
 ) -> Iterator[Change]:
     """Run playbooks in check mode on running nodes, and yield a change per node."""
-    changes, failed = Changes(), set[str]()
+    changes, failed_nodes = Changes(), set[str]()
     try:
         run_playbooks(cluster, playbooks, subscribers=[changes], check=True, limit=nodes)
     except PlaybookFailed as error:
         recap = error.run.recap.items()
-        failed = {name for name, tally in recap if tally.failed or tally.unreachable}
+        failed_nodes = {name for name, tally in recap if tally.failed or tally.unreachable}
     for node in nodes:
         tasks = [
             task
@@ -121,7 +121,7 @@ def _dry_run(
         titles = list(dict.fromkeys(task.rpartition(" : ")[2] for task in tasks))
         if len(titles) > _SHOWN_TASKS:
             titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
-        if node in failed:
+        if node in failed_nodes:
             titles.append("more" if titles else "unknown; run `provision status` to see why")
         if titles:
             yield Change(verb, node, ", ".join(titles))
@@ -148,19 +148,19 @@ def compare(
         name: the cluster's name.
         states: the states of the machines that exist.
     """
-    present = {} if before is None else {spec.name: spec for spec in before.specs(name)}
-    planned = {spec.name: spec for spec in after.specs(name)}
+    present_specs = {} if before is None else {spec.name: spec for spec in before.specs(name)}
+    planned_specs = {spec.name: spec for spec in after.specs(name)}
     changes = []
     if before is not None:
         roles = {
-            n: (_role(before, spec), _role(after, planned[n]))
-            for n, spec in present.items()
-            if n in planned
+            n: (_role(before, spec), _role(after, planned_specs[n]))
+            for n, spec in present_specs.items()
+            if n in planned_specs
         }
         promoted = [n for n, change in roles.items() if change == ("worker", "manager")]
         demoted = [n for n, change in roles.items() if change == ("manager", "worker")]
-        leaving = [n for n in present if n not in planned]
-        workers = [n for n in leaving if _role(before, present[n]) == "worker"]
+        leaving = [n for n in present_specs if n not in planned_specs]
+        workers = [n for n in leaving if _role(before, present_specs[n]) == "worker"]
         managers = [n for n in leaving if n not in workers]
         # In this order, each step keeps the quorum, and the command can be run again after it.
         changes += [Change("promote", n, "worker -> manager, Consul server") for n in promoted]
@@ -169,7 +169,7 @@ def compare(
         changes += [Change("remove", n, f"demote, {_REMOVAL_STEPS}") for n in managers[::-1]]
         for n in leaving:  # A new node with the same name must not inherit these settings.
             after = after.with_availability(n, "active").with_labels(n, {})
-    for machine, spec in planned.items():
+    for machine, spec in planned_specs.items():
         state = states.get(machine)
         role = f"{_role(after, spec)}, consul {after.node(spec, '').consul}"
         if state is None:

@@ -90,17 +90,17 @@ def run_playbooks(
     if finished.exit_code == EXIT_ABORTED:
         raise KeyboardInterrupt
     if finished.exit_code:
-        retry = "fix the cause and run the same command again; it continues from there"
+        retry_hint = "fix the cause and run the same command again; it continues from there"
         raise PlaybookFailed(
             f"the playbook {' and '.join(names)} failed{failures.by_host(finished)}",
-            hint=f"{retry}; {hint}" if hint else retry,
+            hint=f"{retry_hint}; {hint}" if hint else retry_hint,
             run=finished,
         )
     return finished
 
 
 def _controller_files(inventory: Inventory) -> dict[str, Any]:
-    """Return the variables with paths on this machine, to pass them as extra variables.
+    """Return the variables that hold paths on this machine, for use as extra variables.
 
     Extra variables have the highest precedence, so no node can make this machine read another file.
     """
@@ -132,7 +132,7 @@ class _Failures:
 
     def __init__(self) -> None:
         self._paths: dict[int, str] = {}
-        self._last: dict[str, str] = {}
+        self._last_failure: dict[str, str] = {}
 
     def __call__(self, event: Event) -> None:
         if isinstance(event, TaskStarted):
@@ -142,9 +142,13 @@ class _Failures:
             Status.UNREACHABLE,
         ):
             path = self._paths.get(event.task_id, "a task")
-            self._last[event.host] = f"{path}: {failure_message(event.result)}"
+            self._last_failure[event.host] = f"{path}: {failure_message(event.result)}"
 
     def by_host(self, finished: RunFinished) -> str:
         """Return a line for each host that did not complete the run."""
-        failed = [n for n, tally in finished.recap.items() if tally.failed or tally.unreachable]
-        return "".join(f"\n  {name}: {self._last.get(name, 'unknown reason')}" for name in failed)
+        failed_hosts = [
+            n for n, tally in finished.recap.items() if tally.failed or tally.unreachable
+        ]
+        return "".join(
+            f"\n  {name}: {self._last_failure.get(name, 'unknown reason')}" for name in failed_hosts
+        )

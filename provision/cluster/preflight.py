@@ -63,7 +63,7 @@ def warn(store: ClusterStore, view: ClusterView, progress: Progress) -> None:
             f"the kernel of {affected} does not support {kernel.unsupported(features)}; "
             "run `provision doctor` for alternatives"
         )
-    file = _warnings(store)
+    file = _warnings_file(store)
     if lines == (json.loads(file.read_text(encoding="utf-8")) if file.exists() else []):
         return
     for line in lines:
@@ -89,10 +89,10 @@ def checks(workspace: Path, name: str) -> list[Diagnosis]:
 
 def _survey(view: ClusterView, node: Node) -> kernel.Survey:
     program = inspect.getsource(kernel)
-    printed = view.output(node, "python3", "-", action="examine its kernel", stdin=program)
-    return kernel.Survey(**json.loads(printed))
+    output = view.output(node, "python3", "-", action="examine its kernel", stdin=program)
+    return kernel.Survey(**json.loads(output))
 
 
-def _warnings(store: ClusterStore) -> Path:
-    """Return the file with the latest warnings."""
+def _warnings_file(store: ClusterStore) -> Path:
+    """Return the file that records the warnings that were last shown."""
     return store.directory / "kernel.json"

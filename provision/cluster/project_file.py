@@ -25,9 +25,14 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "array": (list,),
     "object": (dict,),
 }
-_NAMES = {"string": "text", "boolean": "true or false", "array": "a list", "object": "a mapping"}
-_SHAPE = ("nodes", "managers", "cpus", "memory", "disk", "release", "image", "subnet")
-_SWITCHES = ("autolock", "drain_managers")
+_TYPE_NAMES = {
+    "string": "text",
+    "boolean": "true or false",
+    "array": "a list",
+    "object": "a mapping",
+}
+_SHAPE_KEYS = ("nodes", "managers", "cpus", "memory", "disk", "release", "image", "subnet")
+_SWARM_SHAPE_KEYS = ("autolock", "drain_managers")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +45,7 @@ class ProjectFile:
         servers: existing servers and inventories.
         driver_options: options of the driver.
         variables: extra variables of the playbooks.
-        exists: False without a file. The cluster then keeps the variables of an earlier file.
+        exists: whether the file exists. If not, the cluster keeps its stored variables.
     """
 
     name: str | None = None
@@ -78,11 +83,11 @@ def read_project_file(folder: Path) -> ProjectFile:
     _validate(document, json.loads(SCHEMA.read_text(encoding="utf-8")), Location(FILE), "")
     # Parse it again, because values with source locations cannot be saved in the cluster's state.
     values = plain_yaml(text, FILE)
-    shape = {key: values[key] for key in _SHAPE if key in values}
+    shape = {key: values[key] for key in _SHAPE_KEYS if key in values}
     consul, swarm = dict(values.get("consul", {})), dict(values.get("swarm", {}))
     if "secure" in consul:
         shape["insecure_consul"] = not consul.pop("secure")
-    shape |= {key: swarm.pop(key) for key in _SWITCHES if key in swarm}
+    shape |= {key: swarm.pop(key) for key in _SWARM_SHAPE_KEYS if key in swarm}
     variables = {
         **values.get("variables", {}),
         **{f"docker_{key}": value for key, value in values.get("docker", {}).items()},
@@ -90,7 +95,7 @@ def read_project_file(folder: Path) -> ProjectFile:
         **{f"swarm_{key}": value for key, value in swarm.items()},
     }
     if "networks" in values:
-        variables["swarm_networks"] = _with_services(values["networks"])
+        variables["swarm_networks"] = _with_services_network(values["networks"])
     return ProjectFile(
         name=values.get("name"),
         shape=shape,
@@ -102,7 +107,7 @@ def read_project_file(folder: Path) -> ProjectFile:
     )
 
 
-def _with_services(networks: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _with_services_network(networks: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the networks plus the attachable network ``services``, which checks need."""
     by_name = {network["name"]: network for network in networks}
     by_name["services"] = {"name": "services", "attachable": True, **by_name.get("services", {})}
@@ -125,8 +130,8 @@ def _validate(value: Any, schema: Any, at: Location | None, path: str) -> None:
     name = path or "the file"
     at = location_of(value) or at
     if "enum" in schema and value not in schema["enum"]:
-        valid = ", ".join(schema["enum"])
-        raise DataError(f"{name} cannot be {value!r}", at=at, hint=f"use one of: {valid}")
+        choices = ", ".join(schema["enum"])
+        raise DataError(f"{name} cannot be {value!r}", at=at, hint=f"use one of: {choices}")
     type_name = schema.get("type")
     if type_name is None:
         return
@@ -135,7 +140,9 @@ def _validate(value: Any, schema: Any, at: Location | None, path: str) -> None:
         is_valid = type_name == "boolean"
     if not is_valid:
         hint = f'write {path.rpartition(".")[2]}: "{value}"' if type_name == "string" else None
-        raise DataError(f"{name} must be {_NAMES.get(type_name, 'a number')}", at=at, hint=hint)
+        raise DataError(
+            f"{name} must be {_TYPE_NAMES.get(type_name, 'a number')}", at=at, hint=hint
+        )
     if "pattern" in schema and not re.search(schema["pattern"], value):
         raise DataError(
             f"{name} cannot be '{value}'", at=at, hint="use lower-case letters, digits and hyphens"

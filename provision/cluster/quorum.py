@@ -14,7 +14,7 @@ class Quorum:
 
     Parameters:
         name: the name of the group in messages, such as ``managers``.
-        members: whether each member answers, by name.
+        members: maps each member's name to whether it answers.
     """
 
     name: str
@@ -32,7 +32,7 @@ class Quorum:
 
     @property
     def tolerated(self) -> int:
-        """Return how many more members may fail. It is negative if there is no quorum."""
+        """Return how many more members may fail, or a negative number if there is no quorum."""
         return self.total - self.unreachable - (self.total // 2 + 1)
 
     def without(self, member: str) -> Quorum:
@@ -43,7 +43,7 @@ class Quorum:
         """Return how many more members may fail, as text."""
         if self.tolerated < 0:
             return "no quorum"
-        return f"{_count(self.tolerated)} tolerated"
+        return f"{_format_failures(self.tolerated)} tolerated"
 
     def cost(self, after: Quorum) -> str:
         """Return the effect of a change as text."""
@@ -80,7 +80,7 @@ class Quorum:
             )
 
 
-def _count(number: int) -> str:
+def _format_failures(number: int) -> str:
     if number == 0:
         return "no further failure"
     return "1 failure" if number == 1 else f"{number} failures"

@@ -16,7 +16,7 @@ LOG_LINES = 10
 """The number of lines from a machine's log in error messages."""
 
 _NO_CONNECTION = 255
-"""The exit code of ssh and scp if the connection failed: ssh(1)."""
+"""The exit code of ssh and scp if the connection failed. See ssh(1)."""
 
 _TIMEOUT = 3.0
 """Seconds to wait for a connection to a Docker Engine."""
@@ -26,7 +26,7 @@ def connection_error(lookup: ClusterMachine) -> Unreachable | None:
     """Return an error that explains why a machine does not answer over SSH, or None if it does."""
     name, endpoint = lookup.name, lookup.endpoint
     machine = lookup.machine()
-    start = f"run `provision machine start {name}`"
+    start_hint = f"run `provision machine start {name}`"
     if machine.state is MachineState.ABSENT:
         return Unreachable(
             f"{name} does not exist any more",
@@ -36,7 +36,7 @@ def connection_error(lookup: ClusterMachine) -> Unreachable | None:
         )
     if machine.state is MachineState.STOPPED:
         detail = f" ({machine.detail})" if machine.detail else ""
-        return Unreachable(f"{name} is stopped{detail}", host=name, hint=start)
+        return Unreachable(f"{name} is stopped{detail}", host=name, hint=start_hint)
     problem = None if endpoint.jump_hosts else ssh_problem(endpoint.address, endpoint.port)
     if problem is None and machine.state is MachineState.RUNNING:
         return None
@@ -44,7 +44,7 @@ def connection_error(lookup: ClusterMachine) -> Unreachable | None:
     return Unreachable(
         f"no SSH server answers at {endpoint.address}:{endpoint.port}: {reason}",
         host=name,
-        hint=f"fix the cause, then {start}; last log lines:\n{last_log_lines(lookup)}",
+        hint=f"fix the cause, then {start_hint}; last log lines:\n{last_log_lines(lookup)}",
     )
 
 

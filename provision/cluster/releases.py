@@ -84,30 +84,30 @@ def _refuse_changed_releases(
     cluster: str,
 ) -> None:
     """Raise UsageError if options would change the release of an existing node."""
-    running = {
+    release_of = {
         number: present.releases.get(number) or present.image or DEFAULT_RELEASE
         for number in present.counted
     }
     for number, codename in node_releases.items():
-        if running.get(number, codename) != codename:
+        if release_of.get(number, codename) != codename:
             raise UsageError(
-                f"{cluster}-node-{number} runs {running[number]}, and {codename} needs a new "
+                f"{cluster}-node-{number} runs {release_of[number]}, and {codename} needs a new "
                 "machine",
                 hint=f"run `provision node replace {number} --release {codename}` to create it, or "
                 "omit --node-release for this node",
             )
     # If the release is in use, the user may have repeated the command that created the nodes.
-    if new_release and not growing and new_release not in running.values():
+    if new_release and not growing and new_release not in release_of.values():
         raise UsageError(
-            f"the nodes run {', '.join(sorted(set(running.values())))}, and release {new_release} "
-            "applies to new nodes only",
+            f"the nodes run {', '.join(sorted(set(release_of.values())))}, and release "
+            f"{new_release} applies to new nodes only",
             hint=f"run `provision up --nodes {present.nodes + 1} --release {new_release}` to add a "
             "node",
         )
 
 
 def _number(node: str, cluster: str) -> int:
-    """Return the number of a node, given its number as text or its name."""
+    """Return the number of a node that is given by name or by number."""
     match = re.fullmatch(rf"(?:{re.escape(cluster)}-node-)?([1-9]\d*)", node)
     if match is None:
         raise UsageError(

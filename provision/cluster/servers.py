@@ -37,7 +37,7 @@ command -v python3 >/dev/null || echo {_NO_PYTHON}
 cat /etc/ssh/ssh_host_ed25519_key.pub 2>/dev/null || true"""
 
 # Maps inventory variables to options of the static driver.
-_VARIABLES = {
+_DRIVER_OPTIONS = {
     "ansible_host": "address",
     "ansible_port": "port",
     "ansible_user": "user",
@@ -62,11 +62,11 @@ def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
         InventoryError: the inventory is not valid.
     """
     with ThreadPool(max_workers=16) as pool:
-        servers = [server for group in pool.map(_read_text, texts) for server in group]
+        servers = [server for group in pool.map(_read_argument, texts) for server in group]
     names = [name for name, _ in servers]
-    if repeated := {name for name in names if names.count(name) > 1}:
+    if duplicate_names := {name for name in names if names.count(name) > 1}:
         raise UsageError(
-            f"several servers have the host name {', '.join(sorted(repeated))}",
+            f"several servers have the host name {', '.join(sorted(duplicate_names))}",
             hint="run `hostnamectl set-hostname NAME` on one of them, because Swarm and Consul "
             "identify nodes by host name",
         )
@@ -130,7 +130,7 @@ def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
     return view.for_each([node for node in view.nodes if node.name in names], compare)
 
 
-def _read_text(text: str) -> list[tuple[str, dict[str, str]]]:
+def _read_argument(text: str) -> list[tuple[str, dict[str, str]]]:
     """Return the name and the driver options of each server in a destination or inventory."""
     if Path(text).exists():
         servers = list(_from_inventory(text))
@@ -152,7 +152,7 @@ def _from_inventory(path: str) -> Iterable[tuple[str, dict[str, str]]]:
         variables = inventory.variables(host)
         options = {
             option: str(variables[name])
-            for name, option in _VARIABLES.items()
+            for name, option in _DRIVER_OPTIONS.items()
             if variables.get(name) is not None
         }
         name = str(host.name)  # a plain string, without its location in the file

@@ -20,7 +20,7 @@ MAX_MANAGERS = 7
 https://docs.docker.com/engine/swarm/admin_guide/#add-manager-nodes-for-fault-tolerance"""
 
 MIN_MEMORY = 512
-"""MiB that systemd, dockerd and a Consul server need together."""
+"""The memory in MiB that systemd, dockerd and a Consul server need together."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,11 +130,11 @@ class Shape:
 
         An import stores numbered nodes as existing servers. This converts them back.
         """
-        created = [entry.index for entry in self.named if entry.index < FIRST_NAMED_INDEX]
-        if not created:
+        numbers = [entry.index for entry in self.named if entry.index < FIRST_NAMED_INDEX]
+        if not numbers:
             return self
         named = [entry for entry in self.named if entry.index >= FIRST_NAMED_INDEX]
-        return self._reshaped([*self.counted, *created], named, self.managers)
+        return self._reshaped([*self.counted, *numbers], named, self.managers)
 
     def without(self, index: int) -> Shape:
         """Return the shape without a machine. Removing a manager also reduces ``managers``."""
@@ -146,21 +146,21 @@ class Shape:
     def with_role(self, index: int, role: str) -> Shape:
         """Return the shape with a machine in another role: ``manager`` or ``worker``."""
         leaders = {*self.manager_indexes, index} - ({index} if role == "worker" else set())
-        return self._led_by([number for number in self.indexes if number in leaders])
+        return self._with_managers([number for number in self.indexes if number in leaders])
 
     def with_availability(self, name: str, availability: str) -> Shape:
         """Return the shape with a node's availability set to active, pause or drain."""
-        changed = {node: value for node, value in self.availability.items() if node != name}
+        availabilities = {node: value for node, value in self.availability.items() if node != name}
         if availability != "active":
-            changed[name] = availability
-        return dataclasses.replace(self, availability=changed)
+            availabilities[name] = availability
+        return dataclasses.replace(self, availability=availabilities)
 
     def with_labels(self, name: str, labels: Mapping[str, str]) -> Shape:
         """Return the shape with a node's labels replaced."""
-        changed = {node: value for node, value in self.labels.items() if node != name}
+        node_labels = {node: value for node, value in self.labels.items() if node != name}
         if labels:
-            changed[name] = dict(labels)
-        return dataclasses.replace(self, labels=changed)
+            node_labels[name] = dict(labels)
+        return dataclasses.replace(self, labels=node_labels)
 
     def _reshaped(
         self, numbers: Sequence[int], named: Sequence[Named], managers: int | None
@@ -182,7 +182,7 @@ class Shape:
         leaders = [index for index in indexes if index in self.manager_indexes][:managers]
         workers = [index for index in indexes if index not in leaders]
         leaders += workers[: managers - len(leaders)]
-        changed = dataclasses.replace(
+        shape = dataclasses.replace(
             self,
             nodes=len(numbers),
             numbers=() if is_consecutive else tuple(numbers),
@@ -190,9 +190,9 @@ class Shape:
             managers=managers,
             leaders=(),
         )
-        return changed._led_by([index for index in indexes if index in leaders])
+        return shape._with_managers([index for index in indexes if index in leaders])
 
-    def _led_by(self, leaders: Sequence[int]) -> Shape:
+    def _with_managers(self, leaders: Sequence[int]) -> Shape:
         """Return the shape with exactly these managers."""
         is_default = tuple(leaders) == self.indexes[: len(leaders)]
         return dataclasses.replace(
@@ -231,7 +231,7 @@ class Shape:
 
     def specs(self, cluster: str) -> list[MachineSpec]:
         """Return the specifications of all machines, first those named ``CLUSTER-node-N``."""
-        counted = [
+        numbered_specs = [
             MachineSpec(
                 name=f"{cluster}-node-{index}",
                 index=index,
@@ -242,7 +242,7 @@ class Shape:
             )
             for index in self.counted
         ]
-        return [*counted, *(entry.spec() for entry in self.named)]
+        return [*numbered_specs, *(entry.spec() for entry in self.named)]
 
     def node(self, spec: MachineSpec, address: str) -> Node:
         """Return a machine as a node with its roles."""
@@ -271,8 +271,8 @@ def _resized(numbers: Sequence[int], count: int) -> list[int]:
     """Return ``count`` numbers: add the lowest free ones, or remove the highest ones."""
     if count <= len(numbers):
         return list(numbers)[:count]
-    free = (number for number in range(1, count + 1) if number not in numbers)
-    return sorted([*numbers, *itertools.islice(free, count - len(numbers))])
+    free_numbers = (number for number in range(1, count + 1) if number not in numbers)
+    return sorted([*numbers, *itertools.islice(free_numbers, count - len(numbers))])
 
 
 def _refuse_even_managers(managers: int | None) -> None:
@@ -293,7 +293,7 @@ def _too_many_managers(managers: int, nodes: int) -> UsageError:
 
 FIRST_NAMED_INDEX = 101
 """The index of the first machine with a custom name. The address of a machine depends on its index,
-so this leaves addresses for new numbered nodes."""
+so the lower indexes stay free for new numbered nodes."""
 
 
 @dataclass(frozen=True, slots=True)

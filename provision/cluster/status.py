@@ -100,7 +100,7 @@ class NodeStatus:
 class Explanations:
     """Summarize the findings of checks.
 
-    A fault of one node makes many checks fail. It becomes one line, instead of one per check.
+    A fault of one node makes many checks fail. It is reported once instead of once per check.
     """
 
     def __init__(self, nodes: Sequence[NodeStatus]) -> None:
@@ -171,14 +171,14 @@ def repair(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, s
         return "provision bootstrap", "form the Consul cluster and the swarm"
     if new := names(node for node in nodes if node.is_new):
         return "provision bootstrap", f"let {new} join the cluster"
-    if any(_repairable(name) for name in failed):
+    if any(_is_repairable(name) for name in failed):
         return "provision bootstrap", "start services, and let nodes join again"
     return None
 
 
-def _repairable(check: str) -> bool:
-    others = (services.replicas.name, tls_checks.renewal.name)
-    return check.startswith(("docker.", "consul.", "swarm.")) and check not in others
+def _is_repairable(check: str) -> bool:
+    unrepairable_checks = (services.replicas.name, tls_checks.renewal.name)
+    return check.startswith(("docker.", "consul.", "swarm.")) and check not in unrepairable_checks
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,7 +193,7 @@ class Status:
     """The status of a cluster. It is ``healthy`` if every machine runs and every check passes.
 
     Parameters:
-        certificates: sorted by their expiration.
+        certificates: the cluster's certificates, sorted by expiration date.
         origin: the source of an imported cluster; None if this workspace created the cluster.
     """
 
@@ -205,8 +205,8 @@ class Status:
 
     @property
     def healthy(self) -> bool:
-        running = all(node.state == "running" for node in self.nodes)
-        return running and not any(check.findings for check in self.checks)
+        all_running = all(node.state == "running" for node in self.nodes)
+        return all_running and not any(check.findings for check in self.checks)
 
     @property
     def repair(self) -> tuple[str, str] | None:
@@ -215,7 +215,7 @@ class Status:
 
 
 def node_rows(cluster: Cluster) -> list[NodeStatus]:
-    """Return the declared nodes with the state of their machines. This asks only the driver."""
+    """Return the declared nodes with the state of their machines. Only the driver is queried."""
     states = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
     rows = []
     for spec in cluster.shape.specs(cluster.name):
@@ -235,18 +235,18 @@ def status(workspace: Path, name: str) -> Status:
     """
     cluster = Cluster.open(workspace, name)
     rows = node_rows(cluster)
-    running = any(row.state == "running" for row in rows)
+    any_running = any(row.state == "running" for row in rows)
     # Never retry, so that `status` connects to each node only once.
     unreachable = note_stopped(rows, UnreachableNodes(retry=math.inf))
     checks: Sequence[CheckStatus] = ()
-    with ExitStack() as opened:
+    with ExitStack() as stack:
         view = cluster.view(
-            opened.enter_context(SessionPool()),
+            stack.enter_context(SessionPool()),
             unreachable=unreachable,
-            more_sessions=lambda: opened.enter_context(SessionPool()),
+            more_sessions=lambda: stack.enter_context(SessionPool()),
         )
-        if running:
-            pool = opened.enter_context(ThreadPool(CHECKS_AT_ONCE))
+        if any_running:
+            pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
             all_checks = (
                 *tls_checks.CHECKS,
                 *consul.checks(view.consul),
@@ -277,7 +277,7 @@ def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]
     with ThreadPool(CHECKS_AT_ONCE) as pool:
         return list(
             pool.map(
-                lambda row, runs: _ask_node(view, nodes[row.name], row) if runs else row,
+                lambda row, is_up: _ask_node(view, nodes[row.name], row) if is_up else row,
                 rows,
                 running,
             )
@@ -315,6 +315,6 @@ def _ask_node(view: ClusterView, node: Node, row: NodeStatus) -> NodeStatus:
 
 
 def _missing_or_silent(view: ClusterView, node: Node, program: str) -> str:
-    """Return whether a program that does not answer is MISSING or SILENT."""
+    """Return MISSING if a program that does not answer is not installed, otherwise SILENT."""
     result = view.run(node, "sh", "-c", f"command -v {program} || echo missing")
     return MISSING if result.stdout.strip() == "missing" else SILENT

@@ -46,7 +46,7 @@ class TlsFiles:
 
     @property
     def accepted(self) -> Path:
-        """Return the file with all authorities whose clients the Engines accept."""
+        """Return the file with all authorities that the Engines trust for client certificates."""
         return self.directory / "clients.pem"
 
     @property
@@ -87,7 +87,7 @@ class Issued:
     """The certificates that ``ensure`` has issued.
 
     Parameters:
-        authority, client: whether there is a new one.
+        authority, client: whether this certificate was newly issued.
         servers: the names of machines with a new certificate.
     """
 
@@ -159,7 +159,7 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
     if new_client:
         client = certificates.new_client(authority, f"{cluster.name} operator")
         files.write(cluster.store.write_file, files.client, client)
-    issued = []
+    issued_machines = []
     for machine in cluster.endpoints:
         names = server_names(cluster, machine)
         pair = files.read(files.server(machine))
@@ -167,15 +167,15 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
         if not is_valid or machine in renew:
             pair = certificates.new_server(authority, names)
             files.write(cluster.store.write_file, files.server(machine), pair)
-            issued.append(machine)
+            issued_machines.append(machine)
     _write_accepted(cluster.store, files, authority)
     variables = {
         "docker_tls": True,
         "docker_tls_files": str(files.directory),
         "docker_tls_clients": files.accepted.name,
     }
-    cluster.store.write_file(_variables(cluster.store), dump_data(variables))
-    return Issued(new_authority, new_client, issued)
+    cluster.store.write_file(_variables_file(cluster.store), dump_data(variables))
+    return Issued(new_authority, new_client, issued_machines)
 
 
 def forget(store: ClusterStore, machine: str) -> None:
@@ -243,5 +243,5 @@ def _is_current(pair: Pair, authority: Pair) -> bool:
     return pair.days_left() >= RENEW_BEFORE and pair.issued_by(authority)
 
 
-def _variables(store: ClusterStore) -> Path:
+def _variables_file(store: ClusterStore) -> Path:
     return store.secrets.with_name("tls.yml")

@@ -111,7 +111,7 @@ def up(
         driver_options: new options of the driver. The cluster keeps its other options.
         output: shows the phases.
         install: whether to install Docker and Consul.
-        project: a ``provision.yaml``. The cluster keeps its variables if the command succeeds.
+        project: a ``provision.yaml``. Its variables are stored if the command succeeds.
         variables: extra variables of the playbooks, for this command only.
         approve: called with a plan that removes or demotes nodes, before anything changes. It
             raises an error to refuse the plan. None refuses every such plan.
@@ -152,11 +152,13 @@ def remove_nodes(work: Work, output: PhaseOutput) -> None:
         return
     state = work.cluster.store.read()
     assert state is not None
-    present = Cluster.from_state(work.cluster.store, state)
-    operation = Operation(present, work.sessions, lambda line: output.progress("", line), [output])
+    present_cluster = Cluster.from_state(work.cluster.store, state)
+    operation = Operation(
+        present_cluster, work.sessions, lambda line: output.progress("", line), [output]
+    )
     with convert_no_answer():
         reduce(operation, work.plan, wait=work.wait)
-    work.cluster.endpoints = present.endpoints
+    work.cluster.endpoints = present_cluster.endpoints
     counts = {
         "removed": len(work.plan.nodes("remove")),
         "demoted": len(work.plan.nodes("demote")),
@@ -179,8 +181,8 @@ def prepare_image(work: Work, output: PhaseOutput) -> None:
             progress=output.progress,
             subscribers=[output],
         )
-    new = [spec for spec in work.specs if spec.name not in work.cluster.endpoints]
-    output.result = ", ".join(dict.fromkeys(spec.image for spec in new if spec.image))
+    new_specs = [spec for spec in work.specs if spec.name not in work.cluster.endpoints]
+    output.result = ", ".join(dict.fromkeys(spec.image for spec in new_specs if spec.image))
 
 
 def create_machines(work: Work, output: PhaseOutput) -> None:
@@ -231,7 +233,7 @@ def install(work: Work, output: PhaseOutput) -> None:
         ["install"],
         sessions=work.sessions,
         subscribers=[output, changes],
-        # On existing nodes, the tasks of services have to move before Docker restarts.
+        # Existing nodes must be drained before Docker restarts.
         variables={"docker_restart": is_new, **work.cluster.variables},
     )
     outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]

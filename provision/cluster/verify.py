@@ -43,7 +43,7 @@ def verify(
     """Check a cluster. ``provision.verify.run.verify`` describes the other parameters.
 
     Parameters:
-        started: called before the checks, with their number per area and the status of the nodes.
+        started: called before the checks, with the number of checks per area and the nodes' status.
 
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
@@ -51,15 +51,15 @@ def verify(
     cluster = Cluster.open(workspace, name)
     cluster.require_machines()
     rows = node_rows(cluster)
-    with ExitStack() as opened:
-        sessions = opened.enter_context(SessionPool())
+    with ExitStack() as stack:
+        sessions = stack.enter_context(SessionPool())
         view = cluster.view(
             sessions,
             unreachable=note_stopped(rows, UnreachableNodes()),
-            more_sessions=lambda: opened.enter_context(SessionPool()),
+            more_sessions=lambda: stack.enter_context(SessionPool()),
         )
-        thread = ThreadPoolExecutor(1, thread_name_prefix="image")
-        image = thread.submit(build_probe_image, cluster, view, sessions)
+        executor = ThreadPoolExecutor(1, thread_name_prefix="image")
+        image_build = executor.submit(build_probe_image, cluster, view, sessions)
         # This imports pytest while the thread above connects to the nodes.
         from provision.verify.run import verify as run_suite
 
@@ -70,7 +70,7 @@ def verify(
             faults = explanations.faults(check.partition(".")[0], subject)
             return [fault for fault in faults if fault.is_lasting]
 
-        without_tasks = [
+        swarm_faults = [
             Finding(fault.node, fault.problem)
             for node in nodes
             for fault in lasting_faults("swarm", node.name)
@@ -78,7 +78,7 @@ def verify(
         verdict = run_suite(
             cluster.name,
             replace(view, is_lasting=lambda check, subject: bool(lasting_faults(check, subject))),
-            prepare=lambda: without_tasks or image.result(),
+            prepare=lambda: swarm_faults or image_build.result(),
             started=lambda sizes: started(sizes, nodes),
             report=report,
             keyword=keyword,
@@ -87,5 +87,5 @@ def verify(
             paths=paths,
             tracebacks=tracebacks,
         )
-        image.result()
+        image_build.result()
         return verdict

@@ -13,9 +13,9 @@ from provision.errors import UsageError
 
 @contextmanager
 def replacing(file: Path) -> Iterator[Path]:
-    """Create a temporary file that replaces another file at the end of the block.
+    """Create a temporary file that replaces ``file`` at the end of the block.
 
-    Only its owner can read it. If the block raises an error, the other file stays as it was.
+    Only the owner can read the new file. If the block raises an error, ``file`` is unchanged.
 
     Raises:
         UsageError: the temporary file cannot be created.

@@ -28,7 +28,7 @@ from provision.machines.places import (
 
 VARIABLE = "PROVISION_DIR"
 
-_PROJECTS = "projects"
+_PROJECTS_FILE = "projects"
 _SELECTION_FILE = "selected"
 
 
@@ -44,8 +44,8 @@ def workspace(cluster: str | None = None) -> Path:
     Raises:
         UsageError: the folder is not trusted, because somebody else may have written its contents.
     """
-    if configured := os.environ.get(VARIABLE):
-        return Path(configured).expanduser().absolute()
+    if configured_path := os.environ.get(VARIABLE):
+        return Path(configured_path).expanduser().absolute()
     project = _project_folder()
     folders = workspaces() if project is None else [project, *workspaces()]
     with_cluster = [folder for folder in folders if cluster and cluster in cluster_names(folder)]
@@ -58,8 +58,8 @@ def workspace(cluster: str | None = None) -> Path:
 
 def workspaces() -> list[Path]:
     """Return the user's state folder and the state folders of projects that provision has used."""
-    if configured := os.environ.get(VARIABLE):
-        return [Path(configured).expanduser().absolute()]
+    if configured_path := os.environ.get(VARIABLE):
+        return [Path(configured_path).expanduser().absolute()]
     project = _project_folder()
     folders = [user_folder(), *_known_projects(), *([project] if project else [])]
     return list(dict.fromkeys(folders))
@@ -101,7 +101,7 @@ def _project_folder() -> Path | None:
 
 def _known_projects() -> list[Path]:
     try:
-        lines = (user_folder() / _PROJECTS).read_text(encoding="utf-8").splitlines()
+        lines = (user_folder() / _PROJECTS_FILE).read_text(encoding="utf-8").splitlines()
     except (OSError, UnicodeDecodeError):
         return []
     return [folder for folder in map(Path, lines) if folder.is_dir()]
@@ -111,7 +111,7 @@ def _remember_project(folder: Path) -> None:
     """Save the path of a project's state folder, so that its clusters can be used from anywhere."""
     if folder in _known_projects():
         return
-    file = user_folder() / _PROJECTS
+    file = user_folder() / _PROJECTS_FILE
     with suppress(OSError):  # The home directory may be read-only.
         file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with file.open("a", encoding="utf-8") as projects:
@@ -126,9 +126,9 @@ def _require_trusted(folder: Path) -> None:
     quoted = shlex.quote(str(folder))
     information = folder.stat()
     user = os.geteuid()
-    users = {str(user), os.environ.get("SUDO_UID") if user == 0 else None}
+    trusted_uids = {str(user), os.environ.get("SUDO_UID") if user == 0 else None}
     hints = []
-    if str(information.st_uid) not in users:
+    if str(information.st_uid) not in trusted_uids:
         reason = f"it belongs to {_user_name(information.st_uid)}, not to {_user_name(user)}"
         if information.st_uid == 0:
             hints = [f"run `sudo chown -R {_user_name(user)} {quoted}` if you created it with sudo"]
@@ -164,8 +164,8 @@ def _is_private_group(information: os.stat_result) -> bool:
 
 
 def _is_committed(folder: Path) -> bool:
-    """Return whether git tracks files in a folder. Without git, the answer is False."""
-    # The configuration of a repository can make git run a program as file system monitor.
+    """Return whether git tracks files in a folder. Return False if git is not installed."""
+    # The configuration of a repository can make git run a program as a file system monitor.
     command = ["git", "-c", "core.fsmonitor=false", "ls-files", "--", folder.name]
     try:
         process = subprocess.run(command, cwd=folder.parent, capture_output=True, check=False)
@@ -184,7 +184,7 @@ def _user_name(number: int) -> str:
 def pending_handlers_file(sources: Sequence[str]) -> Path:
     """Return the file that records an inventory's pending handlers: notified, but not run yet.
 
-    For a cluster, it is next to the inventory, so that both are removed together.
+    For a cluster, the file is next to the inventory, so that both are removed together.
     """
     root = workspace()
     paths = [str(Path(source).absolute()) for source in sources]

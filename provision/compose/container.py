@@ -107,7 +107,7 @@ def _healthcheck(section: Section) -> dict[str, Any] | None:
 def _file_references(
     section: Section, kind: str, title: str, names: Names
 ) -> list[dict[str, Any]] | None:
-    """Return the secrets or configs that a service uses, with the files that they appear as."""
+    """Return the secrets or configs that a service uses, each with its target file."""
     references = []
     for entry in section.entries(kind):
         entry.allow_only(("source", "target", "uid", "gid", "mode"))

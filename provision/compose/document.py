@@ -102,13 +102,13 @@ def _merge_lists(name: str, earlier: list[Any], later: list[Any]) -> LocatedList
     merged = LocatedList(earlier)
     merged.at = getattr(later, "at", None)
     for value in later:
-        same = [
+        duplicate_positions = [
             position
             for position, other in enumerate(merged)
             if (keys and _are_same(keys, other, value)) or other == value
         ]
-        if same:
-            merged[same[0]] = value
+        if duplicate_positions:
+            merged[duplicate_positions[0]] = value
         else:
             merged.append(value)
     return merged

@@ -17,10 +17,10 @@ _OPERATORS = (":-", ":?", ":+", "-", "?", "+")
 
 
 class Variables:
-    """Replaces variables with their values.
+    """Replace variables with their values.
 
     Parameters:
-        values: name -> value.
+        values: maps variable names to their values.
         warnings: receives one warning per variable that has neither a value nor a default.
     """
 
@@ -69,23 +69,23 @@ class Variables:
         if text[start : start + 1] == "{":
             end = _closing_brace(text, start)
             if end is None:
-                raise _malformed(text, at)
-            return self._braced(text[start + 1 : end], at), end + 1
+                raise _syntax_error(text, at)
+            return self._expand_braces(text[start + 1 : end], at), end + 1
         name = _NAME.match(text, start)
         if name is None:
-            raise _malformed(text, at)
+            raise _syntax_error(text, at)
         return self._value(name[0]), name.end()
 
-    def _braced(self, inner: str, at: Location) -> str:
+    def _expand_braces(self, inner: str, at: Location) -> str:
         name = _NAME.match(inner)
         if name is None:
-            raise _malformed("${" + inner + "}", at)
+            raise _syntax_error("${" + inner + "}", at)
         rest = inner[name.end() :]
         if not rest:
             return self._value(name[0])
         operator = next((prefix for prefix in _OPERATORS if rest.startswith(prefix)), None)
         if operator is None:
-            raise _malformed("${" + inner + "}", at)
+            raise _syntax_error("${" + inner + "}", at)
         word = rest[len(operator) :]
         value = self._values.get(name[0])
         is_set = bool(value) if operator.startswith(":") else value is not None
@@ -119,7 +119,7 @@ def _closing_brace(text: str, start: int) -> int | None:
     return None
 
 
-def _malformed(text: str, at: Location) -> DataError:
+def _syntax_error(text: str, at: Location) -> DataError:
     return DataError(
         f"'{text}' contains a $ that does not start a variable",
         at=at,

@@ -1,6 +1,6 @@
 """Expand a compose file's short forms and read the files that it refers to.
 
-Afterwards files can be merged, and nothing depends on the folder of a file anymore.
+The expanded files can be merged, because they no longer depend on the folders they came from.
 
 Source: https://docs.docker.com/reference/compose-file/services/
 """
@@ -39,7 +39,7 @@ class Source:
     Parameters:
         content: the text, or the parsed data.
         name: the file's name in messages.
-        folder: the folder that relative paths start from, with ``/`` at its end.
+        folder: the folder that relative paths start from, with a trailing ``/``.
         read: returns the bytes of another file (env_file, secrets and configs). Raises DataError.
     """
 
@@ -50,7 +50,7 @@ class Source:
 
 
 class LongForm:
-    """Expands the parts of compose files.
+    """Expand the parts of compose files.
 
     Parameters:
         variables: supplies the values of ``environment`` entries that have only a name.

@@ -22,7 +22,7 @@ from provision.errors import DataError, Location, did_you_mean
 
 PREDEFINED_NETWORKS = ("host", "bridge", "none", "nat")
 _HASH_LENGTH = 10
-# For secrets and configs. Source: moby/swarmkit
+# The limit for the names of secrets and configs. Source: moby/swarmkit
 _MAX_NAME_LENGTH = 64
 
 
@@ -37,7 +37,7 @@ class Volume:
 
 @dataclass(slots=True)
 class Stored:
-    """A secret or config. ``body`` is None if it exists outside of the stack."""
+    """A secret or config. ``body`` is None if it is external to the stack."""
 
     name: str
     body: dict[str, Any] | None = field(repr=False)
@@ -59,40 +59,42 @@ class Names:
         self.used_networks: set[str] = set()
         self._parts = parts
         self.stored_objects = {
-            kind: {key: self._declared(key, section) for key, section in parts[kind].sections()}
+            kind: {
+                key: self._stored_object(key, section) for key, section in parts[kind].sections()
+            }
             for kind in ("secrets", "configs")
         }
 
     def network(self, key: str, at: Location) -> str:
         """Return the name of a network and mark it as used."""
         if key not in self._parts["networks"].names() and key != "default":
-            raise self._undeclared("networks", key, at)
+            raise self._undeclared_error("networks", key, at)
         self.used_networks.add(key)
-        declared = self._parts["networks"].section(key)
-        return external_name(declared, key) or declared.text("name") or f"{self.stack}_{key}"
+        section = self._parts["networks"].section(key)
+        return external_name(section, key) or section.text("name") or f"{self.stack}_{key}"
 
     def volume(self, key: str, at: Location) -> Volume:
         """Return a declared volume."""
         if key not in self._parts["volumes"].names():
-            raise self._undeclared("volumes", key, at)
-        declared = self._parts["volumes"].section(key)
-        declared.allow_only(("driver", "driver_opts", "external", "labels", "name"))
-        name = external_name(declared, key)
+            raise self._undeclared_error("volumes", key, at)
+        section = self._parts["volumes"].section(key)
+        section.allow_only(("driver", "driver_opts", "external", "labels", "name"))
+        name = external_name(section, key)
         if name:
             return Volume(name, {}, None)
-        options = declared.labels("driver_opts") or None
-        driver = without_none(Name=declared.text("driver"), Options=options) or None
-        labels = {**declared.labels("labels"), STACK_LABEL: self.stack}
-        return Volume(declared.text("name") or f"{self.stack}_{key}", labels, driver)
+        options = section.labels("driver_opts") or None
+        driver = without_none(Name=section.text("driver"), Options=options) or None
+        labels = {**section.labels("labels"), STACK_LABEL: self.stack}
+        return Volume(section.text("name") or f"{self.stack}_{key}", labels, driver)
 
     def stored(self, kind: str, key: str, at: Location) -> str:
         """Return the name of a secret or config."""
         stored = self.stored_objects[kind].get(key)
         if stored is None:
-            raise self._undeclared(kind, key, at)
+            raise self._undeclared_error(kind, key, at)
         return stored.name
 
-    def _declared(self, key: str, section: Section) -> Stored:
+    def _stored_object(self, key: str, section: Section) -> Stored:
         name = external_name(section, key)
         if name:
             return Stored(name, None)
@@ -120,7 +122,7 @@ class Names:
         base = f"{self.stack}_{key}"[: _MAX_NAME_LENGTH - len(digest) - 1]
         return Stored(own_name or f"{base}-{digest}", body)
 
-    def _undeclared(self, part: str, key: str, at: Location) -> DataError:
+    def _undeclared_error(self, part: str, key: str, at: Location) -> DataError:
         return DataError(
             f"'{key}' is not declared under {part}",
             at=at,
@@ -133,7 +135,7 @@ def external_name(section: Section, key: str) -> str | None:
     """Return the name of an external object, or None if the object belongs to the stack."""
     value = section.raw("external")
     if isinstance(value, dict):
-        # The form before version 3.5
+        # Compose files before version 3.5 use this form.
         external = section.section("external")
         external.allow_only(("name",))
         return external.text("name") or key

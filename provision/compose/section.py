@@ -138,26 +138,30 @@ class Section:
         return number
 
     def duration(self, key: str) -> int | None:
-        """Return nanoseconds."""
+        """Return a duration in nanoseconds."""
         value = self._data.get(key)
         if value is None:
             return None
         if isinstance(value, (int, float)) and value != 0:
             raise self.invalid(key, "a duration", "add a unit, such as 10s")
-        return self._unit(key, nanoseconds, "a duration such as 1m30s")
+        return self._parse_quantity(key, nanoseconds, "a duration such as 1m30s")
 
     def size(self, key: str) -> int | None:
-        """Return bytes."""
-        return None if self._data.get(key) is None else self._unit(key, size, "a size such as 50M")
+        """Return a size in bytes."""
+        return (
+            None
+            if self._data.get(key) is None
+            else self._parse_quantity(key, size, "a size such as 50M")
+        )
 
-    def _unit(self, key: str, parse: Callable[[str, Any], int], expected: str) -> int:
+    def _parse_quantity(self, key: str, parse: Callable[[str, Any], int], expected: str) -> int:
         try:
             return parse(key, self._data[key])
         except (ModuleFailed, OverflowError):
             raise self.invalid(key, expected) from None
 
     def mode(self, key: str) -> int | None:
-        """Return permission bits. YAML reads 0444 as an octal number; text is octal, too."""
+        """Return permission bits. YAML reads 0444 as octal, and strings are read as octal too."""
         value = self._data.get(key)
         if isinstance(value, str):
             try:

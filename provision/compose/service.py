@@ -61,7 +61,7 @@ REFUSED_KEYS = {
     "volume_driver": "declare the volume under volumes, with its driver",
     "volumes_from": "declare a volume and mount it in both services",
 }
-_SUPPORTED = (
+_SUPPORTED_KEYS = (
     "cap_add", "cap_drop", "command", "configs", "deploy", "dns", "dns_opt", "dns_search",
     "entrypoint", "environment", "env_file", "extra_hosts", "group_add", "healthcheck",
     "hostname", "image", "init", "labels", "logging", "networks", "oom_score_adj", "ports",
@@ -88,7 +88,9 @@ def service_spec(section: Section, name: str, names: Names, warnings: list[str])
     _check_keys(section, warnings)
     image = section.text("image")
     if not image:
-        hint = "add image: provision does not build images" if "build" in section else None
+        hint = (
+            "add an image, because provision does not build images" if "build" in section else None
+        )
         raise DataError(f"{section.name} has no image", at=section.at, hint=hint)
     deploy = section.section("deploy")
     deploy.allow_only(_DEPLOY_KEYS)
@@ -123,7 +125,7 @@ def _check_keys(section: Section, warnings: list[str]) -> None:
             )
         if key in IGNORED_KEYS and key in section:
             warnings.append(f"{at}: {section.name}.{key} is ignored: {IGNORED_KEYS[key]}")
-    section.allow_only((*_SUPPORTED, *IGNORED_KEYS))
+    section.allow_only((*_SUPPORTED_KEYS, *IGNORED_KEYS))
 
 
 def _ports(section: Section) -> list[dict[str, Any]]:

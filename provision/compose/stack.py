@@ -23,7 +23,7 @@ class Stack:
     """A stack, ready to deploy.
 
     Parameters:
-        networks, secrets, configs: ``{name, body}``. Without a body, the object must exist.
+        networks, secrets, configs: ``{name, body}``. An object without a body must already exist.
         services: the Specs. They refer to networks, secrets and configs by name.
         warnings: messages about unset variables and ignored keys.
     """
@@ -90,9 +90,9 @@ def _network(stack: str, key: str, networks: Section) -> dict[str, Any]:
             "labels", "name",
         )
     )  # fmt: skip
-    existing = external_name(section, key)
-    if existing:
-        return {"name": existing, "predefined": existing in PREDEFINED_NETWORKS}
+    existing_name = external_name(section, key)
+    if existing_name:
+        return {"name": existing_name, "predefined": existing_name in PREDEFINED_NETWORKS}
     name = section.text("name") or f"{stack}_{key}"
     body = without_none(
         Name=name,

@@ -1,7 +1,7 @@
 """Inventories: hosts, groups, and their variables.
 
 ``sources`` reads inventories in Ansible's formats, and ``Inventory`` answers questions about the
-result. Variable files and Ansible Vault, which playbooks use too, are also here.
+result. This package also reads variable files and Ansible Vault, which playbooks use too.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Ranges such as ``web[01:20].example.org`` and ports in the host names of inventories.
+"""Parse ports and ranges, such as ``web[01:20].example.org``, in the host names of inventories.
 
 https://docs.ansible.com/ansible/latest/inventory_guide/intro_inventory.html
 """
@@ -12,7 +12,7 @@ import string
 from provision.errors import InventoryError, Location
 
 MAX_RANGE = 100_000
-"""The maximum number of hosts in one range. A larger one is probably a typing error."""
+"""The maximum number of hosts in one range. A larger one is probably a typo."""
 
 _RANGE = re.compile(r"\[([^\[\]]*:[^\[\]]*)\]")
 _BRACKETED = re.compile(r"\[(?P<host>[^\[\]]+)\](?::(?P<port>[0-9]+))?")
@@ -22,8 +22,8 @@ _WITH_PORT = re.compile(r"(?P<host>(?:[^:\[\]]|\[[^\]]*\])+):(?P<port>[0-9]+)")
 def expand_entry(entry: str, at: Location | None = None) -> tuple[list[str], int | None]:
     """Return the host names of an inventory entry, and its port or None.
 
-    For ``db[01:03]:2222`` they are db01, db02, and db03, and the port is 2222. An IPv6 address with
-    a port needs brackets: ``[2001:db8::1]:2222``.
+    For example, ``db[01:03]:2222`` gives db01, db02, and db03, and the port 2222. An IPv6 address
+    with a port needs brackets: ``[2001:db8::1]:2222``.
 
     Raises:
         InventoryError: the range or port is invalid.

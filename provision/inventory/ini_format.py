@@ -145,7 +145,7 @@ class _Reader:
 def parse_literal(text: str, at: Location | None) -> Any:
     """Return the value of a Python literal, or the text itself if it is not a literal.
 
-    As in Ansible ``5`` is an int, ``[1, 2]`` a list, and ``True`` a bool, but ``true`` is text.
+    As in Ansible, ``5`` is an int, ``[1, 2]`` a list, and ``True`` a bool, but ``true`` is text.
     """
     try:
         with warnings.catch_warnings():

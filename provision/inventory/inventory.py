@@ -54,14 +54,14 @@ class Inventory:
 
     @property
     def warnings(self) -> list[str]:
-        """Probable mistakes in the sources and variable files."""
+        """Return warnings about probable mistakes in the sources and variable files."""
         folders = [*self._source_folders, *self._playbook_folders]
-        ignored = [warning for folder in folders for warning in folder.ignored_files()]
-        return [*self._data.warnings, *ignored]
+        file_warnings = [warning for folder in folders for warning in folder.ignored_files()]
+        return [*self._data.warnings, *file_warnings]
 
     @property
     def merges(self) -> bool:
-        """Whether dictionaries that are set in several places are merged."""
+        """Return whether dictionaries that are set in several places are merged."""
         return self._data.merges
 
     def new_data(self) -> InventoryData:
@@ -115,7 +115,7 @@ class Inventory:
         return self._add_host(name, groups, variables)
 
     def _add_host(self, name: str, groups: Iterable[str], variables: Mapping[str, Any]) -> bool:
-        before = self._size()
+        size_before = self._size()
         is_new = name not in self.hosts
         host = self._data.host(name)
         if is_new:  # as in Ansible, `all` lists it before the hosts of the child groups
@@ -127,7 +127,7 @@ class Inventory:
         )
         host.vars.update(variables)
         self._update()
-        return changed or before != self._size()
+        return changed or size_before != self._size()
 
     def add_group(self, name: str, hosts: Iterable[str] = (), parents: Iterable[str] = ()) -> bool:
         """Add a group or extend it, for the module group_by.
@@ -143,7 +143,7 @@ class Inventory:
         return self._add_group(name, hosts, parents)
 
     def _add_group(self, name: str, hosts: Iterable[str], parents: Iterable[str]) -> bool:
-        before = self._size()
+        size_before = self._size()
         group = self._data.group(name)
         for parent in parents:
             if parent != "all":
@@ -152,7 +152,7 @@ class Inventory:
             if group not in host.all_groups():
                 group.add_host(host)
         self._update()
-        return before != self._size()
+        return size_before != self._size()
 
     def _size(self) -> tuple[int, int, int]:
         """Return the number of hosts, of groups, and of their relations."""
@@ -196,15 +196,15 @@ class Inventory:
             pairs of a label and variables. The label is the path of a variable file, or a text
             such as ``group web (inventory)``.
         """
-        top = self.groups["all"]
-        others = [group for group in host.all_groups() if group is not top]
+        all_group = self.groups["all"]
+        other_groups = [group for group in host.all_groups() if group is not all_group]
         layers: list[tuple[str, Mapping[str, Any]]] = [
             (f"group {group.name} (inventory)", group.vars)
-            for group in (top, *others)
+            for group in (all_group, *other_groups)
             if group.vars
         ]
         folders = (*self._source_folders, *self._playbook_folders)
-        for groups in ([top], others):
+        for groups in ([all_group], other_groups):
             for folder in folders:
                 for group in groups:
                     layers += self._plugins(folder.folder, group)

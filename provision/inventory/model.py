@@ -103,7 +103,7 @@ class Group:
 
     def add_host(self, host: Host) -> None:
         """Add a host to this group."""
-        # Search the host's groups, because there are few, but a group can have 100,000 hosts.
+        # Search the host's groups, which are few, instead of the group's hosts, which can be many.
         if self not in host.groups:
             self.hosts.append(host)
             host.groups.append(self)
@@ -149,8 +149,8 @@ class InventoryData:
         return self.groups.setdefault(name, Group(name, at=at))
 
     def _valid_group_name(self, name: str) -> str:
-        valid = re.sub(r"^\d|\W", "_", name)
-        if valid == name:
+        valid_name = re.sub(r"^\d|\W", "_", name)
+        if valid_name == name:
             return name
         replaces = self.group_names != "never"
         if self.group_names != "silently":
@@ -158,7 +158,7 @@ class InventoryData:
             warning = f"Invalid characters were found in group names {action}: {name}"
             if warning not in self.warnings:
                 self.warnings.append(warning)
-        return valid if replaces else name
+        return valid_name if replaces else name
 
     def host(self, name: str, at: Location | None = None) -> Host:
         """Return a host, and create it if necessary."""
@@ -191,7 +191,7 @@ class InventoryData:
         if child.contains(parent):
             raise InventoryError(
                 f"the group '{child.name}' cannot be a child of '{parent.name}', "
-                "because it contains it",
+                f"because '{child.name}' contains it",
                 at=at,
             )
         parent.add_child(child)
@@ -218,12 +218,12 @@ class InventoryData:
 
     def complete(self) -> None:
         """Add groups without a parent to ``all``, and hosts without a group to ``ungrouped``."""
-        top, ungrouped = self.groups["all"], self.groups["ungrouped"]
+        all_group, ungrouped = self.groups["all"], self.groups["ungrouped"]
         for group in self.groups.values():
-            if group is not top and not group.parents:
-                top.add_child(group)
+            if group is not all_group and not group.parents:
+                all_group.add_child(group)
         for host in self.hosts.values():
-            if any(group not in (top, ungrouped) for group in host.groups):
+            if any(group not in (all_group, ungrouped) for group in host.groups):
                 ungrouped.remove_host(host)
             else:
                 ungrouped.add_host(host)

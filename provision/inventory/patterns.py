@@ -55,7 +55,7 @@ class Matcher:
     def __init__(self, hosts: Mapping[str, Host], groups: Mapping[str, Group]) -> None:
         self._hosts = hosts
         self._groups = groups
-        self._implicit: dict[str, Host] = {}
+        self._implicit_hosts: dict[str, Host] = {}
 
     def match(self, pattern: str | Sequence[str], strict: bool) -> list[Host]:
         """Return the hosts that a pattern selects, each once.
@@ -89,9 +89,9 @@ class Matcher:
         for term in split_pattern(pattern):
             if term in self._hosts or term.startswith("~"):
                 continue
-            bare = term.lstrip("&!")
-            subscript = _SUBSCRIPT.fullmatch(bare)
-            name = subscript["name"] if subscript else bare
+            bare_term = term.lstrip("&!")
+            subscript = _SUBSCRIPT.fullmatch(bare_term)
+            name = subscript["name"] if subscript else bare_term
             names = (*self._hosts, *self._groups)
             if name and _is_plain(name) and name not in names and name not in LOCALHOST:
                 unknown.append((name, did_you_mean(name, names)))
@@ -125,13 +125,13 @@ class Matcher:
         return list(hosts.values())
 
     def _implicit_localhost(self, name: str) -> Host:
-        if name not in self._implicit:
+        if name not in self._implicit_hosts:
             variables = {
                 "ansible_connection": "local",
                 "ansible_python_interpreter": sys.executable,
             }
-            self._implicit[name] = Host(name, vars=variables, implicit=True)
-        return self._implicit[name]
+            self._implicit_hosts[name] = Host(name, vars=variables, implicit=True)
+        return self._implicit_hosts[name]
 
 
 def _is_plain(name: str) -> bool:
@@ -143,12 +143,12 @@ def _predicate(name: str) -> Callable[[str], bool]:
         return lambda key: key == name
     source = name[1:] if name[0] == "~" else fnmatch.translate(name)
     try:
-        compiled = re.compile(source)
+        regex = re.compile(source)
     except (re.error, RecursionError, OverflowError) as error:
         raise InventoryError(
             f"the host pattern '{name}' is not a regular expression: {error}"
         ) from None
-    return lambda key: compiled.match(key) is not None
+    return lambda key: regex.match(key) is not None
 
 
 def _slice(hosts: list[Host], subscript: re.Match[str]) -> list[Host]:

@@ -1,4 +1,4 @@
-"""Inventory scripts, and ``ansible-inventory`` for sources that need an inventory plugin.
+"""Run inventory scripts, and run ``ansible-inventory`` for sources that need an inventory plugin.
 
 A script prints JSON for ``--list``, and for ``--host NAME`` unless the list contains ``_meta``.
 

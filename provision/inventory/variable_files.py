@@ -77,7 +77,7 @@ def read_yaml(path: Path, vault: Vault | None) -> Any:
 class VariableFolder:
     """The ``group_vars`` and ``host_vars`` in the folder of an inventory or playbook.
 
-    Both are listed only once, so that a host without variable files needs no system call.
+    Both folders are listed only once, so that a host without variable files needs no system call.
     """
 
     def __init__(self, folder: Path, vault: Vault | None) -> None:
@@ -101,17 +101,17 @@ class VariableFolder:
                 stem, dot, extension = name.rpartition(".")
                 if not dot or f".{extension}" not in EXTENSIONS:
                     continue
-                used = next(stem + suffix for suffix in EXTENSIONS if stem + suffix in names)
-                if used != name:
+                used_name = next(stem + suffix for suffix in EXTENSIONS if stem + suffix in names)
+                if used_name != name:
                     path = self.folder / subfolder
-                    yield f"{path / name} is ignored, because {path / used} exists"
+                    yield f"{path / name} is ignored, because {path / used_name} exists"
 
     def _read(self, subfolder: str, name: str) -> list[tuple[Path, dict[str, Any]]]:
-        loaded = self._loaded.get((subfolder, name))
-        if loaded is None:
-            loaded = [(path, self._load(path)) for path in self._files(subfolder, name)]
-            self._loaded[subfolder, name] = loaded
-        return loaded
+        files = self._loaded.get((subfolder, name))
+        if files is None:
+            files = [(path, self._load(path)) for path in self._files(subfolder, name)]
+            self._loaded[subfolder, name] = files
+        return files
 
     def _load(self, path: Path) -> dict[str, Any]:
         try:

@@ -20,7 +20,7 @@ from provision.errors import DataError
 HEADER = "$ANSIBLE_VAULT"
 DEFAULT_ID = "default"
 _ROUNDS = 10_000
-_LINE = 80
+_LINE_LENGTH = 80
 
 
 def is_encrypted(text: str | bytes) -> bool:
@@ -80,14 +80,14 @@ class Vault:
                 "this is vault-encrypted and no vault password was given",
                 hint="use --vault-password-file FILE or --ask-vault-pass",
             )
-        order = sorted(self.secrets, key=lambda name: name != vault_id)
-        for name in order:
-            plain = _open(self.secrets[name], salt, mac, sealed)
+        vault_ids = sorted(self.secrets, key=lambda name: name != vault_id)
+        for name in vault_ids:
+            plain = _try_decrypt(self.secrets[name], salt, mac, sealed)
             if plain is not None:
                 return plain
-        tried = ", ".join(order)
+        tried_ids = ", ".join(vault_ids)
         raise DataError(
-            f"no vault password decrypts this text (vault id '{vault_id}'; tried: {tried})",
+            f"no vault password decrypts this text (vault id '{vault_id}'; tried: {tried_ids})",
             hint="use the password that this text was encrypted with",
         )
 
@@ -112,13 +112,13 @@ class Vault:
             )
         plain = text.encode() if isinstance(text, str) else text
         salt = salt or os.urandom(32)
-        cipher_key, mac_key, counter = _keys(self.secrets[name], salt)
+        cipher_key, mac_key, counter = _derive_keys(self.secrets[name], salt)
         padding = 16 - len(plain) % 16
         sealed = _aes(cipher_key, counter, plain + bytes([padding]) * padding)
         mac = hmac.new(mac_key, sealed, hashlib.sha256).digest()
         body = hexlify(b"\n".join(hexlify(part) for part in (salt, mac, sealed))).decode()
         version = "1.1;AES256" if name == DEFAULT_ID else f"1.2;AES256;{name}"
-        lines = [body[n : n + _LINE] for n in range(0, len(body), _LINE)]
+        lines = [body[n : n + _LINE_LENGTH] for n in range(0, len(body), _LINE_LENGTH)]
         return "\n".join([f"{HEADER};{version}", *lines]) + "\n"
 
 
@@ -150,8 +150,8 @@ def _parse(text: str | bytes) -> tuple[str, bytes, bytes, bytes]:
     return vault_id, salt, mac, sealed
 
 
-def _open(secret: bytes, salt: bytes, mac: bytes, sealed: bytes) -> bytes | None:
-    cipher_key, mac_key, counter = _keys(secret, salt)
+def _try_decrypt(secret: bytes, salt: bytes, mac: bytes, sealed: bytes) -> bytes | None:
+    cipher_key, mac_key, counter = _derive_keys(secret, salt)
     if not hmac.compare_digest(mac, hmac.new(mac_key, sealed, hashlib.sha256).digest()):
         return None
     plain = _aes(cipher_key, counter, sealed)
@@ -159,9 +159,9 @@ def _open(secret: bytes, salt: bytes, mac: bytes, sealed: bytes) -> bytes | None
 
 
 @lru_cache(maxsize=1024)
-def _keys(secret: bytes, salt: bytes) -> tuple[bytes, bytes, bytes]:
-    derived = hashlib.pbkdf2_hmac("sha256", secret, salt, _ROUNDS, 80)
-    return derived[:32], derived[32:64], derived[64:80]
+def _derive_keys(secret: bytes, salt: bytes) -> tuple[bytes, bytes, bytes]:
+    key_material = hashlib.pbkdf2_hmac("sha256", secret, salt, _ROUNDS, 80)
+    return key_material[:32], key_material[32:64], key_material[64:80]
 
 
 def _aes(key: bytes, counter: bytes, data: bytes) -> bytes:

@@ -1,6 +1,6 @@
-"""Node images with installed software, created by committing a node.
+"""Manage baked images: node images with installed software, created by committing a node.
 
-Labels identify them.
+Docker labels identify these images.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class NodeImage:
     """An image from which nodes can start.
 
     Parameters:
-        size: in bytes.
+        size: the size in bytes.
         base: the node image from which a baked image was created; "" for a plain node image.
         tagged: time when the image was tagged, or was last used by `up`.
         machines: names of the containers that use the image.
@@ -56,15 +56,17 @@ def node_images(engine: Engine) -> list[NodeImage]:
 
     images = []
     with docker_errors("list the node images"):
-        for listed in engine.client.api.images(filters={"label": LABEL}):
+        for summary in engine.client.api.images(filters={"label": LABEL}):
             with suppress(ImageNotFound):  # another process has just removed it
-                images.append(engine.client.images.get(listed["Id"]))
+                images.append(engine.client.images.get(summary["Id"]))
         containers = engine.client.api.containers(all=True)
-    users: dict[str, list[str]] = {}
+    containers_by_image: dict[str, list[str]] = {}
     for container in containers:
-        for name in (container["Names"] or ())[:1]:  # has no name while it is being removed
-            users.setdefault(container["ImageID"], []).append(name.lstrip("/"))
-    node_images = [_node_image(image, users.get(str(image.id), [])) for image in images]
+        for name in (container["Names"] or ())[:1]:  # a container loses its name during removal
+            containers_by_image.setdefault(container["ImageID"], []).append(name.lstrip("/"))
+    node_images = [
+        _node_image(image, containers_by_image.get(str(image.id), [])) for image in images
+    ]
     return sorted(node_images, key=lambda image: image.created, reverse=True)
 
 
@@ -87,7 +89,7 @@ def commit(engine: Engine, container: str, name: str, base: str) -> str:
     Raises:
         MachineError: the node cannot be cleaned, or the Engine fails to commit it.
     """
-    execute(engine, container, ["sh", "-c", _script()])
+    execute(engine, container, ["sh", "-c", _cleanup_script()])
     with docker_errors(f"commit {container}", container):
         node = engine.client.containers.get(container)
         # Kill instead of stop, because a shutdown would write logs again.
@@ -136,7 +138,7 @@ def remove_unused(engine: Engine) -> None:
             remove(engine, [image.name])
 
 
-def _script() -> str:
+def _cleanup_script() -> str:
     return resource("images", "node", "forget-identity.sh").read_text(encoding="utf-8")
 
 

@@ -73,7 +73,7 @@ def engine_bounding_mask(pid_files: Iterable[Path] = _DAEMON_PID_FILES) -> int |
     """Return the bounding set of the local Docker daemon, falling back to that of this process.
 
     Returns:
-        None if /proc does not contain it, as on macOS.
+        None if neither can be read from /proc, as on macOS.
     """
     statuses = []
     for file in pid_files:

@@ -25,12 +25,12 @@ class CompositeDriver:
         return self._others.get(machine, self._main)
 
     def check(self) -> list[str]:
-        return [problem for driver in self._every() for problem in driver.check()]
+        return [problem for driver in self._drivers() for problem in driver.check()]
 
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
-        for driver in self._every():
+        for driver in self._drivers():
             own_specs = [spec for spec in specs if self.of(spec.name).name == driver.name]
             if own_specs:
                 driver.prepare(cluster, own_specs, progress)
@@ -39,7 +39,7 @@ class CompositeDriver:
         return self.of(spec.name).create(cluster, spec, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
-        machines = [machine for driver in self._every() for machine in driver.machines(cluster)]
+        machines = [machine for driver in self._drivers() for machine in driver.machines(cluster)]
         return sorted(machines, key=lambda machine: machine.index)
 
     def subnet(self, cluster: ClusterSpec) -> str | None:
@@ -58,12 +58,12 @@ class CompositeDriver:
         self.of(name).destroy(cluster, name)
 
     def cleanup(self, cluster: ClusterSpec) -> None:
-        for driver in self._every():
+        for driver in self._drivers():
             driver.cleanup(cluster)
 
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str:
         return self.of(name).logs(cluster, name, lines)
 
-    def _every(self) -> Iterable[Driver]:
+    def _drivers(self) -> Iterable[Driver]:
         """Return each distinct driver once."""
         return {driver.name: driver for driver in (self._main, *self._others.values())}.values()

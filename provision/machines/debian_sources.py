@@ -58,20 +58,20 @@ def host_mirror(release: str, apt: Path = Path("/etc/apt")) -> Mirror | None:
         release: Debian codename, such as ``bookworm``; can differ from the host's release.
         apt: apt's configuration directory.
     """
-    debian = [source for source in read_sources(apt) if source.is_debian]
-    security = [s for s in debian if any("security" in suite for suite in s.suites)]
-    main = [s for s in debian if s not in security]
-    if not main:
+    debian_sources = [source for source in read_sources(apt) if source.is_debian]
+    security_sources = [s for s in debian_sources if any("security" in suite for suite in s.suites)]
+    main_sources = [s for s in debian_sources if s not in security_sources]
+    if not main_sources:
         return None
-    uri = main[0].uri
+    uri = main_sources[0].uri
     lines = [f"deb {uri} {release} main"]
     if release not in ("sid", "unstable"):
-        if any(suite.endswith("-updates") for source in main for suite in source.suites):
+        if any(suite.endswith("-updates") for source in main_sources for suite in source.suites):
             lines.append(f"deb {uri} {release}-updates main")
-        if security:
-            lines.append(f"deb {security[0].uri} {release}-security main")
-    signed = Path(main[0].signed_by) if main[0].signed_by else None
-    keyrings = [path for path in (signed, *_KEYRINGS) if path and path.is_file()]
+        if security_sources:
+            lines.append(f"deb {security_sources[0].uri} {release}-security main")
+    configured_keyring = Path(main_sources[0].signed_by) if main_sources[0].signed_by else None
+    keyrings = [path for path in (configured_keyring, *_KEYRINGS) if path and path.is_file()]
     return Mirror(tuple(lines), keyrings[0] if keyrings else None)
 
 
@@ -88,7 +88,7 @@ def read_sources(apt: Path) -> list[Source]:
             sources.extend(parse_list(text))
         elif path.suffix == ".sources":
             sources.extend(parse_deb822(text))
-    return [_resolved(source) for source in sources]
+    return [_resolve_mirror_list(source) for source in sources]
 
 
 def parse_list(text: str) -> Iterator[Source]:
@@ -97,9 +97,12 @@ def parse_list(text: str) -> Iterator[Source]:
         match = re.match(r"\s*deb\s+(?:\[([^]]*)\]\s+)?(\S+)\s+(\S+)\s*([^#]*)", line)
         if match:
             options, uri, suite, components = match.groups()
-            signed = re.search(r"signed-by=(\S+)", options or "")
+            signed_by = re.search(r"signed-by=(\S+)", options or "")
             yield Source(
-                uri, (suite,), tuple(components.split()), signed[1].strip('"') if signed else ""
+                uri,
+                (suite,),
+                tuple(components.split()),
+                signed_by[1].strip('"') if signed_by else "",
             )
 
 
@@ -111,13 +114,13 @@ def parse_deb822(text: str) -> Iterator[Source]:
             continue
         if fields.get("enabled", "yes").lower() in ("no", "false", "0"):
             continue
-        signed = fields.get("signed-by", "")
+        signed_by = fields.get("signed-by", "")
         for uri in fields.get("uris", "").split():
             yield Source(
                 uri,
                 tuple(fields.get("suites", "").split()),
                 tuple(fields.get("components", "").split()),
-                "" if "\n" in signed else signed,  # an inline key has no file name
+                "" if "\n" in signed_by else signed_by,  # an inline key has no file name
             )
 
 
@@ -137,7 +140,7 @@ def _fields(lines: Iterable[str]) -> Iterator[tuple[str, str]]:
         yield name, value
 
 
-def _resolved(source: Source) -> Source:
+def _resolve_mirror_list(source: Source) -> Source:
     """Replace a ``mirror+file:`` list, as in cloud images, with the first mirror in it."""
     if not source.uri.startswith("mirror+file:"):
         return source

@@ -16,9 +16,9 @@ def file_lock(path: Path, on_busy: Callable[[str], None]) -> Iterator[int]:
     Yields the file descriptor. A child process that inherits it keeps the lock if its parent dies.
 
     Parameters:
-        path: lock file; created if it does not exist, and never removed.
-        on_busy: called with the process ID of the holder if the file is locked. If it returns
-            instead of raising an exception, the function waits for the lock.
+        path: the lock file. This function creates it if necessary, and never removes it.
+        on_busy: called with the process ID of the holder if the file is locked. If the callback
+            returns instead of raising an exception, this function waits for the lock.
     """
     descriptor = _lock(path, on_busy)
     try:

@@ -79,17 +79,21 @@ def privileges(engine: Engine) -> Diagnosis:
     mask = capabilities.engine_bounding_mask() if _runs_here(engine) else None
     if mask is None:
         return Diagnosis(name, "warn", "unknown until the first node starts")
-    lacking = capabilities.missing(mask)
-    if needed := [name for name in capabilities.REQUIRED_CAPABILITIES if name in lacking]:
+    missing_capabilities = capabilities.missing(mask)
+    if missing_required := [
+        name for name in capabilities.REQUIRED_CAPABILITIES if name in missing_capabilities
+    ]:
         return Diagnosis(
             name,
             "fail",
-            f"the Docker Engine lacks {', '.join(needed)}",
+            f"the Docker Engine lacks {', '.join(missing_required)}",
             "run the Docker Engine outside of unprivileged containers",
         )
-    if lacking:
+    if missing_capabilities:
         return Diagnosis(
-            name, "ok", f"all except {', '.join(lacking)}; nodes run without --privileged"
+            name,
+            "ok",
+            f"all except {', '.join(missing_capabilities)}; nodes run without --privileged",
         )
     rootless = any("rootless" in option for option in engine.info.get("SecurityOptions") or ())
     if rootless:
@@ -105,16 +109,16 @@ def privileges(engine: Engine) -> Diagnosis:
 def cgroups(engine: Engine) -> Diagnosis:
     name = "cgroups"
     version = str(engine.info.get("CgroupVersion", "1"))
-    lacking = [
+    missing_limits = [
         name
         for key, name in (("MemoryLimit", "memory"), ("CpuCfsQuota", "cpu"), ("PidsLimit", "pids"))
         if not engine.info.get(key, True)
     ]
-    if lacking:
+    if missing_limits:
         return Diagnosis(
             name,
             "warn",
-            f"version {version}, without limits on {', '.join(lacking)}",
+            f"version {version}, without limits on {', '.join(missing_limits)}",
             "boot with the kernel parameters cgroup_enable=memory swapaccount=1",
         )
     return Diagnosis(name, "ok", f"version {version}, with limits on memory, cpu and pids")
@@ -122,12 +126,12 @@ def cgroups(engine: Engine) -> Diagnosis:
 
 def resources(engine: Engine) -> Diagnosis:
     memory, cpus = int(engine.info["MemTotal"]) >> 20, int(engine.info["NCPU"])
-    finding, free = f"{memory} MiB of memory, {cpus} CPUs", None
+    finding, free_gib = f"{memory} MiB of memory, {cpus} CPUs", None
     if _runs_here(engine):
         root = Path(engine.info.get("DockerRootDir") or "/")
-        free = shutil.disk_usage(root if root.exists() else "/").free >> 30
-        finding += f", {free} GiB free in {root}"
-    if memory < 3 * 1024 or (free is not None and free < 10):
+        free_gib = shutil.disk_usage(root if root.exists() else "/").free >> 30
+        finding += f", {free_gib} GiB free in {root}"
+    if memory < 3 * 1024 or (free_gib is not None and free_gib < 10):
         return Diagnosis(
             "resources",
             "warn",
@@ -183,20 +187,20 @@ def _registry_answers() -> bool:
 
 
 def inotify(file: Path = host_limits.INOTIFY) -> Diagnosis:
-    name, needed = "inotify instances", host_limits.INOTIFY_NEEDED
+    name, required_limit = "inotify instances", host_limits.INOTIFY_NEEDED
     try:
-        current = int(file.read_text())
+        limit = int(file.read_text())
     except (OSError, ValueError):
         return Diagnosis(name, "warn", "the limit cannot be read")
-    if current >= needed:
-        return Diagnosis(name, "ok", f"limit {current}")
+    if limit >= required_limit:
+        return Diagnosis(name, "ok", f"limit {limit}")
     if os.geteuid() == 0:
-        return Diagnosis(name, "ok", f"limit {current}; `provision up` raises it to {needed}")
+        return Diagnosis(name, "ok", f"limit {limit}; `provision up` raises it to {required_limit}")
     return Diagnosis(
         name,
         "warn",
-        f"limit {current}: too low for several nodes",
-        f"run `sudo sysctl -w fs.inotify.max_user_instances={needed}`",
+        f"limit {limit}: too low for several nodes",
+        f"run `sudo sysctl -w fs.inotify.max_user_instances={required_limit}`",
     )
 
 

@@ -43,7 +43,7 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
 
 
 def size() -> dict[str, int]:
-    """Return the host's memory in bytes and CPUs, with the names that Docker's API uses."""
+    """Return the host's memory in bytes and its CPU count, under the keys of Docker's API."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return {"MemTotal": memory, "NCPU": os.cpu_count() or 1}
 

@@ -30,10 +30,10 @@ _REMEDIES = {
     "chroot mode|subuid|newuidmap": "run `make prerequisites` in provision's checkout",
     "failed to fetch": "check apt's mirror and the proxy in HTTP_PROXY",
 }
-"""The action that fixes each pattern in mmdebstrap's log."""
+"""Maps patterns in mmdebstrap's log to the action that fixes the problem."""
 
-# mmdebstrap mounts /dev/shm into its temporary folder, and could empty it after a failure if both
-# were the host's. The private file system also disappears if the build is killed.
+# Use a private tmpfs: mmdebstrap mounts /dev/shm into its temporary folder, so it could empty the
+# host's /dev/shm after a failure. A private tmpfs also disappears if the build is killed.
 _MOUNT_TMPFS = 'mount -t tmpfs tmpfs /dev/shm && TMPDIR=/dev/shm exec "$@"'
 
 # Debian 12 would install all of Perl only to move these folders to /usr.
@@ -80,7 +80,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
         f"--extract-hook={upload('dpkg.cfg', '/etc/dpkg/dpkg.cfg.d/provision')}",
         f"--essential-hook={_SKIP_HOST_KEY}",
         f"--customize-hook=copy-in {shlex.quote(str(init))} /usr/local/sbin",
-        # The text instead of the file: without root, the hook's user may not be able to read it.
+        # Pass the script as text: without root, the hook's user may be unable to read the file.
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(setup.read_text(encoding="utf-8"))}',
         '--customize-hook=rm "$1/decompress-packages" "$1/etc/apt/apt.conf.d/decompress"',
         *(f"--aptopt={option}" for option in apt_options()),
@@ -96,7 +96,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
 def in_own_group(command: list[str]) -> list[str]:
     """Return a command that runs with the user's own primary group.
 
-    After ``newgrp docker`` the primary group is another one, and newuidmap refuses to work.
+    After ``newgrp docker`` the primary group is ``docker``, and newuidmap refuses to work.
     """
     user = pwd.getpwuid(os.getuid())
     if os.getgid() == user.pw_gid or user.pw_uid == 0:
@@ -123,7 +123,7 @@ def build_root(
         MachineError: mmdebstrap or ``take`` failed.
     """
     result: Result | None = None
-    refusal: MachineError | None = None
+    take_error: MachineError | None = None
     with subprocess.Popen(
         in_own_group(_in_memory(mmdebstrap_command(release, recipe, mirror))),
         stdout=subprocess.PIPE,
@@ -144,7 +144,7 @@ def build_root(
             if not (isinstance(error, MachineError) and chunks.ended):
                 process.terminate()
                 raise
-            refusal = error  # the tar may be incomplete, or complete and refused
+            take_error = error  # the tar may be incomplete, or ``take`` rejected a complete one
         finally:
             reporter.join()
     if process.returncode:
@@ -155,8 +155,8 @@ def build_root(
             f"cannot build the node image: mmdebstrap failed with exit code {process.returncode}",
             hint=f"{_remedy(log)}; last log lines:{log}",
         )
-    if refusal is not None:
-        raise refusal
+    if take_error is not None:
+        raise take_error
     assert result is not None
     return result
 
@@ -189,7 +189,7 @@ def _report_steps(stream: IO[bytes], tail: deque[str], progress: Progress) -> No
 
 
 class _Chunks:
-    """A stream in chunks that remembers whether it was read to its end."""
+    """An iterator over the chunks of a stream that records whether it has reached the end."""
 
     def __init__(self, stream: IO[bytes]) -> None:
         self._stream = stream

@@ -1,6 +1,7 @@
 """The proxies that this machine uses for downloads. Its nodes need them too.
 
-Proxy URLs can contain passwords, so they are only passed on in environments and private files.
+Proxy URLs can contain passwords, so provision passes them only in environment variables and
+private files.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ def download_proxies(environment: Mapping[str, str] = os.environ) -> dict[str, s
         for name in ("http_proxy", "https_proxy", "no_proxy")
     }
     if proxies["http_proxy"] is None and proxies["https_proxy"] is None:
-        private = {name: url for name, url in _apt_proxies().items() if "@" in url}
-        if not private:
+        with_password = {name: url for name, url in _apt_proxies().items() if "@" in url}
+        if not with_password:
             return None
-        proxies["http_proxy"] = private.get("Acquire::http::Proxy")
-        proxies["https_proxy"] = private.get("Acquire::https::Proxy", proxies["http_proxy"])
+        proxies["http_proxy"] = with_password.get("Acquire::http::Proxy")
+        proxies["https_proxy"] = with_password.get("Acquire::https::Proxy", proxies["http_proxy"])
     if not proxies["http_proxy"] and not proxies["https_proxy"]:
         return {}
     return {name: value for name, value in proxies.items() if value}
@@ -43,7 +44,7 @@ def with_proxies() -> dict[str, str]:
 
 
 def apt_options() -> list[str]:
-    """Return the options for proxies without passwords in this machine's apt configuration."""
+    """Return this machine's apt proxy options, except those that contain a password."""
     return [f'{name} "{url}"' for name, url in _apt_proxies().items() if "@" not in url]
 
 
@@ -56,10 +57,10 @@ def is_on_loopback(url: str) -> bool:
 def _apt_proxies() -> dict[str, str]:
     """Return apt's proxy URLs by option name, including options for single servers."""
     try:
-        dumped = subprocess.run(
+        configuration = subprocess.run(
             ["apt-config", "dump"], capture_output=True, check=True, text=True, timeout=10
         ).stdout
     except (OSError, subprocess.SubprocessError):
         return {}
     option = r'^(Acquire::https?::Proxy(?:::\S+)?) "([^"]+)";$'
-    return dict(re.findall(option, dumped, re.MULTILINE))
+    return dict(re.findall(option, configuration, re.MULTILINE))

@@ -94,7 +94,7 @@ def choose_driver() -> tuple[str, str]:
         if not driver_problems:
             return name, "; ".join([_REASONS.get(name, "it works"), *problems])
         problems += [f"{name}: {problem}" for problem in driver_problems]
-    # Containers have the fewest requirements, so suggest how to solve their problem.
+    # Containers have the fewest requirements, so suggest the fix for the docker driver.
     fix = problems[0].partition("; ")[2]
     raise UsageError(
         "no driver works on this machine: " + "; ".join(problems),

@@ -27,7 +27,7 @@ def new_private_key() -> str:
 
 
 def public_key_line(private_key: str, comment: str) -> str:
-    """Return the public key in one line.
+    """Return the public key of a private key, as one line.
 
     Raises:
         ValueError: the text is not a private key in OpenSSH's format.
@@ -42,7 +42,7 @@ def public_key_line(private_key: str, comment: str) -> str:
 
 
 _TIMEOUT_FACTOR = 3
-"""Multiplies an endpoint's connect_timeout, because people would rather wait than retry."""
+"""The factor for an endpoint's connect_timeout. Interactive users would rather wait than retry."""
 
 
 def known_hosts_text(endpoints: Mapping[str, Endpoint]) -> str:

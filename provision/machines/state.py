@@ -60,22 +60,24 @@ def check_types(value: Any, kind: Any, name: str) -> None:
     Raises:
         ValueError: the value, or a value in it, has another type.
     """
-    origin, inner = get_origin(kind), get_args(kind)
+    origin, type_arguments = get_origin(kind), get_args(kind)
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         is_valid = isinstance(value, kind)
         parts = [(getattr(value, n, None), k, n) for n, k in _annotations(kind).items()]
     elif origin is UnionType:
-        if value is None and NoneType in inner:
+        if value is None and NoneType in type_arguments:
             return None
-        kinds = [member for member in inner if member is not NoneType]
+        kinds = [member for member in type_arguments if member is not NoneType]
         return check_types(value, kinds[0], name)
     elif origin in (Sequence, tuple):
         is_valid = isinstance(value, list | tuple)
-        parts = [(element, inner[0], name) for element in value] if is_valid else []
+        parts = [(element, type_arguments[0], name) for element in value] if is_valid else []
     elif origin is Mapping:
         is_valid = isinstance(value, Mapping)
         pairs = value.items() if is_valid else ()
-        parts = [(part, k, name) for pair in pairs for part, k in zip(pair, inner, strict=True)]
+        parts = [
+            (part, k, name) for pair in pairs for part, k in zip(pair, type_arguments, strict=True)
+        ]
     else:
         is_valid = kind is Any or isinstance(value, (int, float) if kind is float else kind)
         is_valid = is_valid and (kind in (Any, bool) or not isinstance(value, bool))
@@ -136,7 +138,9 @@ def load_endpoint(document: Mapping[str, Any]) -> Endpoint:
     for name in ("host_keys", "jump_hosts"):
         values[name] = tuple(values.get(name, ()))
     published = dict(values.get("published", {}))
-    values["published"] = {int(port): int(at) for port, at in published.items()}
+    values["published"] = {
+        int(port): int(published_port) for port, published_port in published.items()
+    }
     endpoint = Endpoint(**values)
     check_types(endpoint, Endpoint, "the endpoint")
     return endpoint

@@ -60,21 +60,21 @@ class StaticDriver:
     def prepare(
         self, cluster: ClusterSpec, specs: Sequence[MachineSpec], progress: Progress
     ) -> None:
-        users: dict[tuple[str, int], str] = {}
+        machine_names: dict[tuple[str, int], str] = {}
         for spec in specs:
             server = _server(spec)
-            place = (server.address, server.port)
-            if other := users.get(place):
+            address_and_port = (server.address, server.port)
+            if other := machine_names.get(address_and_port):
                 raise UsageError(
                     f"{other} and {spec.name} are the same server: {server.address}:{server.port}"
                 )
-            users[place] = spec.name
+            machine_names[address_and_port] = spec.name
 
     def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         """Adopt a server: read and pin its host key, and store how to reach it.
 
         Raises:
-            MachineError: the server does not answer, or has another host key than expected.
+            MachineError: the server does not answer, or its host key is not the expected one.
         """
         server = _server(spec)
         stored = self._read(cluster).get(spec.name)
@@ -150,7 +150,7 @@ class StaticDriver:
         return "the boot log of an existing server is not available"
 
     def _pin(self, spec: MachineSpec, server: Endpoint, progress: Progress) -> str:
-        """Return the host key to pin: the given one, or the server's if it is as expected."""
+        """Return the host key to pin, from the option host-key or else from the server."""
         if key := spec.options.get("host-key"):
             return " ".join(key.split()[:2])
         expected = spec.options.get("fingerprint")
@@ -178,8 +178,8 @@ class StaticDriver:
                 host=spec.name,
                 hint="check the server's address and fingerprint; nothing was sent to it",
             )
-        how = "as expected" if expected else "pinned on first use; compare it with the server's"
-        progress(spec.name, f"note: host key {key.split()[0]} {actual} ({how})")
+        remark = "as expected" if expected else "pinned on first use; compare it with the server's"
+        progress(spec.name, f"note: host key {key.split()[0]} {actual} ({remark})")
         return key
 
     def _read(self, cluster: ClusterSpec) -> dict[str, Endpoint]:
@@ -277,12 +277,12 @@ def _server(spec: MachineSpec) -> Endpoint:
         user=options.get("user") or "root",
         port=int(options.get("port") or 22),
         key_file=key_file,
-        cluster_address=options.get("cluster-address") or _numeric(address, spec.name),
+        cluster_address=options.get("cluster-address") or _ip_address(address, spec.name),
         jump_hosts=tuple(filter(None, options.get("jump", "").split(","))),
     )
 
 
-def _numeric(address: str, name: str) -> str:
+def _ip_address(address: str, name: str) -> str:
     """Return the IP address of a name. Swarm and Consul cannot advertise names."""
     try:
         return str(ipaddress.ip_address(address))

@@ -10,8 +10,8 @@ WORKSPACE/clusters/NAME/            0700
     group_vars/all/tls.yml          location of the nodes' certificates
     group_vars/all/proxies.yml      0600: proxies that the nodes use for downloads
     host_vars/MACHINE.yml           settings of one machine's Docker Engine
-    tls/                            authority, client and server certificates with their keys
-    grants/NAME/                    access of one person: SSH key, authority, client certificate
+    tls/                            CA, client and server certificates with their keys
+    grants/NAME/                    one person's credentials: SSH key, CA, client certificate
     imported.json                   home of the cluster, if it is not this workspace
 """
 
@@ -108,7 +108,7 @@ class ClusterStore:
         if self.imported.exists() and not imported:
             raise self._imported_error()
         folders = (self.directory, self.directory.parent, self.root)
-        absent = [folder for folder in folders if not folder.exists()]
+        new_folders = [folder for folder in folders if not folder.exists()]
         self._make_directory()
         with file_lock(self.directory / "lock", refuse):
             self._is_locked = True
@@ -116,10 +116,10 @@ class ClusterStore:
                 yield
             finally:
                 self._is_locked = False
-                if self.directory in absent and not self.state_file.exists():
+                if self.directory in new_folders and not self.state_file.exists():
                     self.remove()
                     with suppress(OSError):  # another cluster uses the folder by now
-                        for folder in absent[1:]:
+                        for folder in new_folders[1:]:
                             if [entry.name for entry in folder.iterdir()] == [_GITIGNORE]:
                                 (folder / _GITIGNORE).unlink()
                             folder.rmdir()
@@ -179,7 +179,7 @@ class ClusterStore:
         return identity
 
     def ensure_keypair(self) -> str:
-        """Return the cluster's public SSH key in one line, and create the key pair on first use.
+        """Return the cluster's public SSH key as one line, and create the key pair on first use.
 
         Raises:
             DataError: the private key is damaged.

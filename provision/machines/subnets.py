@@ -19,7 +19,7 @@ FIRST_HOST = 10
 _POOLS = ("172.30.0.0/16", "192.168.128.0/17")
 
 UsedNetworks = Mapping[ipaddress.IPv4Network, str]
-"""Maps a network that is in use to a description of its user."""
+"""Maps each network that is in use to a description of what uses it."""
 
 
 def parse(text: str) -> ipaddress.IPv4Network:
@@ -77,10 +77,10 @@ def candidates(name: str) -> Iterator[ipaddress.IPv4Network]:
 def host_routes() -> dict[ipaddress.IPv4Network, str]:
     """Return the networks to which the host has routes, without the default route."""
     try:
-        listed = subprocess.run(
+        output = subprocess.run(
             ["ip", "-4", "-j", "route"], capture_output=True, check=True, text=True, timeout=5
         ).stdout
-        return routes_from_ip(listed)
+        return routes_from_ip(output)
     except (OSError, subprocess.SubprocessError, ValueError):
         try:
             return routes_from_proc(Path("/proc/net/route").read_text().splitlines())

@@ -1,8 +1,8 @@
 """Playbooks as typed objects.
 
 This package reads playbooks, task files, and roles, checks them, and resolves everything that is
-known before a host is contacted. ``loader`` has the functions that other packages call, ``model``
-the objects that they return. The package ``runner`` runs them.
+known before a host is contacted. ``loader`` has the functions that other packages call, and
+``model`` has the objects that they return. The package ``runner`` runs the playbooks.
 """
 
 from __future__ import annotations

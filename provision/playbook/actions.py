@@ -58,16 +58,16 @@ def find_action(
     """
     keywords = keywords_of(level)
     modules: list[str] = []
-    unknown: list[Any] = []
+    unknown_keys: list[Any] = []
     for key in data:
         if key in keywords or (isinstance(key, str) and key.startswith("with_")):
             continue
         if isinstance(key, str) and catalog.find(key, collections):
             modules.append(key)
         else:
-            unknown.append(key)
-    explicit = [key for key in ("action", "local_action") if key in data]
-    names = [*modules, *explicit]
+            unknown_keys.append(key)
+    action_keys = [key for key in ("action", "local_action") if key in data]
+    names = [*modules, *action_keys]
     if len(names) > 1:
         first, second = sorted(names[:2], key=list(data).index)
         raise PlaybookError(
@@ -75,14 +75,14 @@ def find_action(
             at=key_location(data, second, at),
             hint="write two tasks, and begin each with '- '",
         )
-    if unknown:
+    if unknown_keys:
         spec = catalog.find(modules[0]) if modules else None
-        raise _unknown_key_error(unknown[0], data, catalog, level, spec, at)
+        raise _unknown_key_error(unknown_keys[0], data, catalog, level, spec, at)
     if not names:
         raise PlaybookError("this task has no module", at=at)
     name = names[0]
     place = key_location(data, name, at)
-    if explicit:
+    if action_keys:
         return _read_explicit(name, data[name], catalog, place, collections, module)
     spec = catalog.find(name, collections)
     assert spec is not None
@@ -146,8 +146,8 @@ def _read_explicit(
     module: str | None,
 ) -> Action:
     """Read ``action: copy src=a dest=b`` or ``action: {module: copy, src: a, args: {dest: b}}``."""
-    beside = located_copy(value if isinstance(value, dict) else {"module": value}, at)
-    text = beside.pop("module", None)
+    mapping = located_copy(value if isinstance(value, dict) else {"module": value}, at)
+    text = mapping.pop("module", None)
     match = _NAME_AND_REST.fullmatch(text) if isinstance(text, str) else None
     if match is None:
         raise PlaybookError(
@@ -161,13 +161,14 @@ def _read_explicit(
     spec = catalog.find(module or name, collections)
     if spec is None:
         raise _unknown_module_error(module or name, catalog, at)
-    inline = read_arguments(spec, LocatedStr(match[2].strip(), place) or None, at, catalog)
-    inner = beside.get("args")
-    if isinstance(inner, dict) or is_template(inner):  # a list is a parameter of that name
-        del beside["args"]
-    args = merge_arguments(inline, beside or None, at)
-    if isinstance(inner, dict):
-        args = merge_arguments(located_copy(inner, at), args, at)
-    elif is_template(inner):  # in Ansible its precedence is lower than a mapping's
-        args = merge_arguments(args, inner, at)
+    inline_args = read_arguments(spec, LocatedStr(match[2].strip(), place) or None, at, catalog)
+    nested_args = mapping.get("args")
+    # If ``args`` is a list, it is a parameter of the module.
+    if isinstance(nested_args, dict) or is_template(nested_args):
+        del mapping["args"]
+    args = merge_arguments(inline_args, mapping or None, at)
+    if isinstance(nested_args, dict):
+        args = merge_arguments(located_copy(nested_args, at), args, at)
+    elif is_template(nested_args):  # in Ansible, a template has lower precedence than a mapping
+        args = merge_arguments(args, nested_args, at)
     return Action(spec, args, at, name, local)

@@ -173,11 +173,14 @@ def validate_arguments(
 
 def _check_options(spec: Spec, args: dict[Any, Any], at: Location) -> None:
     """Check the option names and types of an import or include. Raises PlaybookError."""
-    known = {name for param in spec.params for name in (param.name, *param.aliases)}
+    param_names = {name for param in spec.params for name in (param.name, *param.aliases)}
     for key, value in args.items():
         place = _param_location(spec, args, key) or at
-        if key not in known and key not in (RAW_PARAMS, ARGS_TEMPLATE):
-            hint = did_you_mean(str(key), known) or f"supported: {', '.join(sorted(known))}"
+        if key not in param_names and key not in (RAW_PARAMS, ARGS_TEMPLATE):
+            hint = (
+                did_you_mean(str(key), param_names)
+                or f"supported: {', '.join(sorted(param_names))}"
+            )
             raise PlaybookError(f"Invalid options for {spec.name}: {key}", at=place, hint=hint)
         if str(key).endswith("_from") and isinstance(value, dict | list):
             kind = "dict" if isinstance(value, dict) else "list"
@@ -185,7 +188,7 @@ def _check_options(spec: Spec, args: dict[Any, Any], at: Location) -> None:
 
 
 def _param_location(spec: Spec, args: dict[Any, Any], name: str | None) -> Location | None:
-    """Return where a parameter was written: by its name, an alias, or in another parameter."""
+    """Return the location of a parameter, which may use an alias or be nested in another one."""
     if name is None:
         return None
     names = {name}
@@ -206,7 +209,7 @@ def _param_location(spec: Spec, args: dict[Any, Any], name: str | None) -> Locat
 def parse_text(
     text: str, at: Location, is_option: Callable[[str], bool]
 ) -> tuple[dict[str, str], str]:
-    """Parse arguments that are written as one text: ``module: key=value key="a b"``.
+    """Parse arguments that are written as one string: ``module: key=value key="a b"``.
 
     Parameters:
         is_option: returns whether a key is a parameter. Other ``a=b`` words are normal text.
@@ -219,7 +222,7 @@ def parse_text(
     """
     pairs: dict[str, str] = {}
     rest: list[str] = []
-    position = 0  # the end of what is parsed
+    position = 0  # the end of the text parsed so far
     for word_start, end in _split_words(text, at):
         start = word_start
         if text.startswith("\\\n", start):  # like a shell, ignore an escaped newline

@@ -92,7 +92,7 @@ _SHORT_GROUPS = {
     "ovirt": ("ovirt.ovirt.ovirt",),
     "vmware": ("community.vmware.vmware",),
 }
-"""Group names from before Ansible had collections, and the full names."""
+"""Maps group names from before Ansible had collections to their full names."""
 
 
 class Catalog:
@@ -141,8 +141,8 @@ class Catalog:
             collections: collections that are searched first for a short name.
         """
         collection, short = split_name(name)
-        if self.rejected and (refused := self._refused(name)):
-            return refused
+        if self.rejected and (rejection := self._rejection_spec(name)):
+            return rejection
         if not collection:
             for candidate in collections:
                 if candidate in BUILTIN:
@@ -163,8 +163,8 @@ class Catalog:
     def of_task(self, action: str) -> Spec | None:
         """Return the Spec for a ``Task.action``."""
         collection, short = split_name(action)
-        if self.rejected and (refused := self._refused(action)):
-            return refused
+        if self.rejected and (rejection := self._rejection_spec(action)):
+            return rejection
         if not collection:
             return self.own(action)
         if collection == LIBRARY:
@@ -182,23 +182,23 @@ class Catalog:
     def suggest(self, name: str) -> str | None:
         """Return the known name closest to a misspelled one, in the same form (short or full)."""
         collection, _, short = name.rpartition(".")
-        if collection and (correct := self._corrected(name)):
-            return correct
+        if collection and (correction := self._corrected_name(name)):
+            return correction
         match = nearest(short, [full_name for full_name in self._by_name if "." not in full_name])
         if match is None:
             return None
         return self._by_name[match].fqcn if collection else match
 
     def group(self, name: str) -> frozenset[str] | None:
-        """Return the modules of ``group/NAME`` as ``Task.action`` names them, or None."""
+        """Return the ``Task.action`` names of the modules in ``group/NAME``, or None."""
         if name not in self._groups:
             names = self._group_members(name)
             self._groups[name] = names and frozenset(
-                spec.name if (spec := self.own(full)) else full for full in names
+                spec.name if (spec := self.own(full_name)) else full_name for full_name in names
             )
         return self._groups[name]
 
-    def _refused(self, name: str) -> Spec | None:
+    def _rejection_spec(self, name: str) -> Spec | None:
         """Return a Spec that explains why a module is rejected, or None."""
         collection, short = split_name(name)
         spellings = {name}
@@ -219,11 +219,11 @@ class Catalog:
         if spec is not None:
             return spec
         current = self.foreign.current_name(name)
-        missing = self.foreign.missing(current)
-        if missing is None or self._with_corrected_collection(current):
+        missing_spec = self.foreign.missing(current)
+        if missing_spec is None or self._with_corrected_collection(current):
             return None
-        exists = known_collection(split_name(name)[1]) or self._corrected(current) is None
-        return missing if exists else None
+        exists = known_collection(split_name(name)[1]) or self._corrected_name(current) is None
+        return missing_spec if exists else None
 
     def _with_corrected_collection(self, name: str) -> str | None:
         """Return the full name of an existing module if only its collection is misspelled."""
@@ -236,10 +236,10 @@ class Catalog:
             return f"{match}.{short}"
         return None
 
-    def _corrected(self, name: str) -> str | None:
+    def _corrected_name(self, name: str) -> str | None:
         """Return the full name of the module that a misspelled full name probably means."""
-        if correct := self._with_corrected_collection(name):
-            return correct
+        if correction := self._with_corrected_collection(name):
+            return correction
         collection, short = split_name(name)
         specs = (self._by_short_name[own] for own in self.names())
         own_names = [spec.name for spec in specs if spec.collection == collection]
@@ -250,15 +250,17 @@ class Catalog:
         """Return the full names of a group's modules, or None if there is no such group."""
         groups = _SHORT_GROUPS.get(name.removeprefix("ansible.builtin."), (name,))
         prefixes = tuple(prefix for group in groups for prefix in _OWN_GROUPS.get(group, ()))
-        own = {spec.fqcn for spec in self._by_short_name.values() if spec.fqcn.startswith(prefixes)}
-        declared = [
+        own_modules = {
+            spec.fqcn for spec in self._by_short_name.values() if spec.fqcn.startswith(prefixes)
+        }
+        declared_modules = [
             members
             for group in groups
             if (members := _declared_members(group, self.foreign.collections, ())) is not None
         ]
-        if not own and not declared:
+        if not own_modules and not declared_modules:
             return None
-        return frozenset(own.union(*declared))
+        return frozenset(own_modules.union(*declared_modules))
 
 
 def _declared_members(
@@ -277,8 +279,8 @@ def _declared_members(
     for entry in entries:
         if isinstance(entry, dict):
             for other in _extended_groups(entry):
-                full = other if "." in other else f"{collection}.{other}"
-                members |= _declared_members(full, collections, (*extending, group)) or set()
+                full_name = other if "." in other else f"{collection}.{other}"
+                members |= _declared_members(full_name, collections, (*extending, group)) or set()
         else:
             members.add(entry if "." in str(entry) else f"{collection}.{entry}")
     return members

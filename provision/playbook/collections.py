@@ -21,12 +21,12 @@ _FOLDER = "ansible_collections"
 
 
 class Route(NamedTuple):
-    """What a collection declares about one of its names in ``meta/runtime.yml``.
+    """The routing entry for one plugin in a collection's ``meta/runtime.yml``.
 
     Parameters:
-        redirect: the new full name, if it moved.
-        removed: the reason, if it was removed.
-        action: the action plugin that it needs.
+        redirect: the new full name, if the plugin has moved.
+        removed: the reason, if the plugin was removed.
+        action: the action plugin that a module needs.
     """
 
     redirect: str | None = None
@@ -106,7 +106,7 @@ class Collections:
         return sorted(names)
 
     def route(self, kind: str, collection: str, name: str) -> Route:
-        """Return what a collection declares about a name.
+        """Return a collection's routing entry for a plugin.
 
         Parameters:
             kind: ``modules``, ``action`` or ``module_utils``.
@@ -149,7 +149,7 @@ def _mapping(value: Any) -> Mapping[str, Any]:
 def _builtin_entry(kind: str, name: str) -> Any:
     """Return an entry of ansible-core's own routing.
 
-    Parse only this entry, because the whole file takes a second.
+    Parse only this entry, because parsing the whole file takes a second.
     """
     section = _builtin_sections().get(kind, "")
     match = re.search(rf"^    {re.escape(name)}:\n((?:      .*\n)+)", section, re.MULTILINE)
@@ -170,7 +170,7 @@ def _builtin_sections() -> dict[str, str]:
 
 
 def follow_redirects(collections: Collections, kind: str, name: str) -> tuple[str, Route]:
-    """Return the current full name of something that may have moved, and its last Route."""
+    """Return the current full name of a plugin that may have moved, and its last Route."""
     seen: set[str] = set()
     while True:
         collection, _, short = name.rpartition(".")

@@ -18,7 +18,7 @@ from provision.playbook.search import find_vars_file
 from provision.templating import Templar
 
 ReadYaml = Callable[[Path], Any]
-"""A function that reads a YAML file or raises DataError. The runner's also decrypts vault files."""
+"""Reads a YAML file or raises DataError. The runner passes one that also decrypts vault files."""
 
 ANSIBLE_VERSION = {
     "full": "2.19.0",
@@ -58,7 +58,7 @@ class LoadState:
         import_role: the function ``roles.import_role``. Roles contain tasks, and tasks can import
             roles, so ``tasks.py`` gets it from here to avoid an import cycle.
         extra_vars: the variables of the command line.
-        play_vars, vars_files: those of the play that is being read.
+        play_vars, vars_files: the variables and variable files of the play that is being read.
         handlers: the handlers of imported roles.
         roles: the roles of the play so far, in order.
         reading: the roles that are being read, each with its task file, outermost first.
@@ -135,7 +135,7 @@ def playbook_variables(folder: Path) -> dict[str, Any]:
 def render_name(
     description: str, value: Any, layers: Sequence[Mapping[str, Any]], at: Location, hint: str
 ) -> str:
-    """Return the name of a role or an imported file. It can be a template.
+    """Return the name of a role or an imported file, rendered if it is a template.
 
     The name is the same for all hosts, so the template cannot use variables of the inventory. It
     can use those of the command line, the play, its vars_files, and the role, blocks, and task

@@ -21,7 +21,7 @@ from provision.templating.plugins import how_to_get
 
 _LOOKUP_CALLS = ("lookup", "query", "q")
 
-_valid: set[str] = set()
+_valid_templates: set[str] = set()
 """Templates that passed the check. They are cached because each use of a role rereads its files."""
 
 
@@ -77,7 +77,7 @@ def check_lookup(name: str, lookup: str, at: Location) -> None:
 
 
 def _check(name: str, source: str, written: str, at: Location) -> None:
-    if source in _valid or plain_parts(source) is not None:
+    if source in _valid_templates or plain_parts(source) is not None:
         return
     environment = native_environment()
     try:
@@ -95,7 +95,7 @@ def _check(name: str, source: str, written: str, at: Location) -> None:
             _check_name(name, "test", node, environment.tests, written, at)
         elif (lookup := _lookup_of(node)) is not None:
             check_lookup(name, lookup, _line_location(at, written, node.lineno))
-    _valid.add(source)
+    _valid_templates.add(source)
 
 
 def _lookup_of(call: nodes.Node) -> str | None:
@@ -131,7 +131,8 @@ def _check_name(
 def _line_location(at: Location, written: str, line: int) -> Location:
     """Return the location of a line in a template.
 
-    It is known only for text after ``|``, which begins on the next line and keeps its lines.
+    The exact line is known only in a literal block scalar (``|``), which begins on the next line
+    and keeps its line breaks.
     """
     if "\n" not in written.rstrip("\n"):
         return at

@@ -48,7 +48,7 @@ _BY_COLLECTION = {
 }
 """Well-known modules that playbooks name without their collection.
 
-The installed Ansible knows all such modules. This list is for machines without it.
+An installed Ansible knows all such modules. This list is for machines without Ansible.
 """
 _COLLECTION_OF = {name: home for home, names in _BY_COLLECTION.items() for name in names.split()}
 KNOWN_COLLECTIONS = frozenset({*_BY_COLLECTION, "ansible.windows"})
@@ -126,7 +126,7 @@ class ForeignModules:
         Parameters:
             collections: folders of collections. None keeps the default.
             library: folders of modules, which come after those of playbooks and roles.
-            action_plugins: the same for action plugins.
+            action_plugins: folders of action plugins, with the same precedence as ``library``.
         """
         if collections is not None:
             self.collections.set_path(collections)
@@ -137,27 +137,27 @@ class ForeignModules:
 
     @property
     def utilities(self) -> list[Path]:
-        """The folders ``module_utils`` of playbooks and roles."""
+        """Return the ``module_utils`` folders of playbooks and roles."""
         return [path for folder in self._projects if (path := folder / "module_utils").is_dir()]
 
     def in_library(self, name: str) -> ForeignSpec | None:
         """Return a module from ``library`` or ``action_plugins`` by its short name.
 
-        It has precedence over all other modules of this name.
+        Such a module takes precedence over all other modules with this name.
         """
         action = self._action_files.get(name)
         path = self._library_files.get(name) or action
         if path is None:
             return None
-        full = f"{LIBRARY}.{name}"
-        if full not in self._specs:
-            self._specs[full] = _spec(full, path, name if action else None)
-        return self._specs[full]
+        full_name = f"{LIBRARY}.{name}"
+        if full_name not in self._specs:
+            self._specs[full_name] = _spec(full_name, path, name if action else None)
+        return self._specs[full_name]
 
     def current_name(self, name: str) -> str:
         """Return the current full name of a module, which may have moved."""
-        full = name if split_name(name)[0] else f"{BUILTIN[0]}.{name}"
-        current, _ = follow_redirects(self.collections, "modules", full)
+        full_name = name if split_name(name)[0] else f"{BUILTIN[0]}.{name}"
+        current, _ = follow_redirects(self.collections, "modules", full_name)
         return current
 
     def find(self, name: str) -> ForeignSpec | None:
@@ -246,7 +246,7 @@ def _module_file(folder: Path, short: str) -> Path | None:
 
 
 def _files_by_name(folders: Sequence[Path]) -> dict[str, Path]:
-    """Return the plugins in some folders by name. Earlier folders have the higher precedence.
+    """Return the plugin files in the folders by name. Earlier folders take precedence.
 
     The file of a deprecated plugin begins with an underscore, which is not part of its name.
     """

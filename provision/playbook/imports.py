@@ -73,11 +73,11 @@ def import_arguments(
         for key, value in args.items():
             if is_template(value):
                 place = location_of(value) or action.at
-                what = f"{name}: '{key}'"
+                description = f"{name}: '{key}'"
                 if key in flags:
-                    rendered[key] = render_early(what, value, variables, place, hint)
+                    rendered[key] = render_early(description, value, variables, place, hint)
                 else:
-                    text = render_name(what, value, variables, place, hint)
+                    text = render_name(description, value, variables, place, hint)
                     rendered[key] = LocatedStr(text, place, unsafe=True)
     validate_arguments(action.spec, rendered, (), state.catalog, action.at)
     return rendered
@@ -105,7 +105,7 @@ def check_include_keywords(name: str, data: LocatedDict, at: Location) -> None:
             raise PlaybookError(
                 f"{name} cannot have '{key}'",
                 at=key_location(data, key, at),
-                hint=f"move it to the parameter apply of {name}, for the tasks inside"
+                hint=f"move it to the parameter apply of {name} to set it for the included tasks"
                 if key in keywords_of("block")
                 else "move it to the tasks inside",
             )

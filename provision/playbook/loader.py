@@ -1,6 +1,6 @@
 """Load playbooks, task files, and roles.
 
-These functions raise only PlaybookError. It reports all errors of a load (see ``PlaybookErrors``).
+These functions raise only PlaybookError, which holds all errors of a load (see ``PlaybookErrors``).
 """
 
 from __future__ import annotations
@@ -168,7 +168,7 @@ def _reporting_errors(state: LoadState, path: Path, *, raising: bool = True) -> 
     try:
         yield
     except RecursionError:
-        state.errors.add(PlaybookError("this nests too deeply", at=Location(str(path))))
+        state.errors.add(PlaybookError("this is nested too deeply", at=Location(str(path))))
     except DataError as error:
         state.errors.add(error)
     if raising:

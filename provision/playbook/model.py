@@ -24,7 +24,7 @@ class Settings:
     Parameters:
         vars: one mapping for each level that sets variables, outermost first.
         when, environment: the entries of all levels, outermost first.
-        module_defaults: the same. Modules have the names that ``Task.action`` uses.
+        module_defaults: the entries of all levels, with module names as in ``Task.action``.
         tags: the tags of all levels.
         keyword_errors: errors in keywords. A task that has any fails when a host reaches it.
     """
@@ -199,7 +199,7 @@ class Play:
     """A play.
 
     Parameters:
-        vars: the play's ``vars``. Because of their precedence they are not in ``settings``.
+        vars: the play's ``vars``. They are not in ``settings``, because their precedence differs.
         sections: pre_tasks, roles, tasks, and post_tasks. Notified handlers run after the first,
             third, and last section.
         roles: all roles of the play in order, including dependencies and imported roles.

@@ -35,7 +35,7 @@ from provision.playbook.values import key_location, located_copy
 from provision.transport.target import BECOME_METHODS
 
 _IMPORT_KEYS = ("name", "tags", "vars", "when")
-_NO_FIELDS = frozenset(
+_NOT_COPIED_TO_FIELDS = frozenset(
     {
         *("collections", "debugger", "handlers", "name", "post_tasks", "pre_tasks", "roles"),
         *("tasks", "vars"),
@@ -96,9 +96,9 @@ def _import_playbook(
     chain: tuple[Path, ...],
     at: Location,
 ) -> list[Play]:
-    ignored = (keywords_of("play").keys() & keywords_of("task").keys()) - {"collections"}
+    ignored_keys = (keywords_of("play").keys() & keywords_of("task").keys()) - {"collections"}
     for key in entry:
-        if key != import_key and key not in _IMPORT_KEYS and key not in ignored:
+        if key != import_key and key not in _IMPORT_KEYS and key not in ignored_keys:
             raise PlaybookError(
                 f"import_playbook cannot have '{key}'",
                 at=key_location(entry, key, at),
@@ -128,9 +128,9 @@ def _import_playbook(
         raise PlaybookError(f"this playbook imports itself: {names}", at=place)
     if not target.is_file():
         raise PlaybookError(f"there is no playbook '{target}'", at=place)
-    own = read_settings(keywords, "role", state, at)
-    inner = replace(state, base=target.parent)
-    return read_playbook(target, inner, merge_settings(inherited, own), chain)
+    own_settings = read_settings(keywords, "role", state, at)
+    inner_state = replace(state, base=target.parent)
+    return read_playbook(target, inner_state, merge_settings(inherited, own_settings), chain)
 
 
 def _read_play(
@@ -152,12 +152,14 @@ def _read_play(
     fields = _read_fields(data, state, at)
     settings = Settings()
     with state.errors.collect():
-        own = read_settings(data, "play", state, at)
+        own_settings = read_settings(data, "play", state, at)
         if collection := state.catalog.foreign.collections.of_playbook(path):
-            own = replace(own, collections=(collection, *(own.collections or ())))
-        settings = merge_settings(inherited, own)
-        with state.errors.defer():  # variables of a host can override them
-            _check_become_method(own, data, at)
+            own_settings = replace(
+                own_settings, collections=(collection, *(own_settings.collections or ()))
+            )
+        settings = merge_settings(inherited, own_settings)
+        with state.errors.defer():  # a host's variables can override become_method
+            _check_become_method(own_settings, data, at)
     # Variables of import_playbook have the precedence of play variables, and override the play's.
     play_vars: dict[str, Any] = {}
     for layer in (*settings.vars[len(inherited.vars) :], *inherited.vars):
@@ -228,7 +230,7 @@ def _read_name(data: LocatedDict, hosts: Any, at: Location) -> str:
 
 
 def _read_fields(data: LocatedDict, state: LoadState, at: Location) -> dict[str, Any]:
-    """Return the keywords that no other level has, as fields of Play."""
+    """Return the keywords that only plays have, as fields of Play."""
     fields: dict[str, Any] = {}
     keywords = keywords_of("play")
     for key in data:
@@ -237,7 +239,7 @@ def _read_fields(data: LocatedDict, state: LoadState, at: Location) -> dict[str,
             continue
         with state.errors.collect():
             value = read_keyword(key, data, "play", at)
-            if key not in _NO_FIELDS:
+            if key not in _NOT_COPIED_TO_FIELDS:
                 with state.errors.defer():
                     check_templates(key, value, key_location(data, key, at))
                     if key == "strategy" and value == "debug":

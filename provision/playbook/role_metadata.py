@@ -132,10 +132,10 @@ def _with_galaxy_name(entry: Any, at: Location) -> Any:
     """Add the name under which ansible-galaxy installs a dependency that has only ``src``."""
     if not isinstance(entry, dict) or "src" not in entry or "role" in entry or "name" in entry:
         return entry
-    named = located_copy(entry, at)
+    named_entry = located_copy(entry, at)
     file = str(entry["src"]).rpartition("/")[2].partition(",")[0]
-    named["name"] = file.removesuffix(".git").removesuffix(".tar.gz")
-    return named
+    named_entry["name"] = file.removesuffix(".git").removesuffix(".tar.gz")
+    return named_entry
 
 
 def read_role_entry(entry: Any, state: LoadState, at: Location) -> RoleEntry:

@@ -34,7 +34,7 @@ class LoadedRole:
         handlers: the role's handlers, without those of its dependencies.
         dependencies: the roles that run before this one, in order.
         allow_duplicates: whether the role can run twice in a play.
-        key: the same for two uses with the same variables, conditions, tags, and files.
+        key: a value that is equal for uses with the same variables, conditions, tags, and files.
     """
 
     role: Role
@@ -166,7 +166,7 @@ def read_role(use: RoleUse, state: LoadState) -> LoadedRole:
 
 
 def _read_files(path: Path, collection: str | None, use: RoleUse, state: LoadState) -> LoadedRole:
-    # The name is the one in the playbook, except for an absolute path.
+    # Keep the name as written in the playbook, unless it is an absolute path.
     name = path.name if Path(use.name).is_absolute() else use.name
     role = Role(
         name=f"{collection}.{path.name}" if collection else name,
@@ -255,7 +255,7 @@ def _read_dependencies(
     dependencies = []
     for entry in entries:
         with state.errors.collect():
-            inner = RoleUse(
+            dependency_use = RoleUse(
                 name=entry.name,
                 at=entry.at,
                 settings=merge_settings(use.settings, entry.settings),
@@ -264,5 +264,5 @@ def _read_dependencies(
                 parents=(*use.parents, role),
                 includers=use.includers,
             )
-            dependencies.append(read_role(inner, state))
+            dependencies.append(read_role(dependency_use, state))
     return tuple(dependencies)

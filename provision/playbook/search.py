@@ -118,7 +118,7 @@ def _is_inside(folder: Path, name: str) -> bool:
 
 
 def find_role_file(role: Path, folder: str, name: str, at: Location) -> Path | None:
-    """Return the same as ``find_in_role``, and report a missing file.
+    """Return a role's file like ``find_in_role``, but raise an error if it is missing.
 
     The file ``main`` is optional, and so is the whole folder.
 

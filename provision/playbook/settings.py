@@ -119,7 +119,7 @@ def read_settings(data: LocatedDict, level: Level, state: LoadState, at: Locatio
         value = read_or_defer(key, data, level, state, at, errors)
         if value is None:
             if key == "ignore_errors" and data[key] is not None:
-                settings[key] = True  # as in Ansible, which then ignores this error too
+                settings[key] = True  # Ansible also ignores the error in this keyword
             continue
         if key == "when":
             for condition in value:
@@ -185,7 +185,7 @@ def module_defaults_for(action: str, settings: Settings, catalog: Catalog) -> li
     """Return the entries of ``module_defaults`` for a module, lowest precedence first.
 
     Each is a mapping or a template that returns one. Entries for groups come before the module's.
-    If several levels set defaults for the same name, only the innermost is used.
+    If several levels set defaults for the same name, only the innermost level counts.
     """
     if not settings.module_defaults:
         return []

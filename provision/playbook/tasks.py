@@ -68,8 +68,8 @@ def read_task_file(
     if resolved in context.importing:
         chain = " -> ".join(file.name for file in (*context.importing, resolved))
         raise PlaybookError(f"this file imports itself: {chain}", at=at)
-    inner = context._replace(file=path, importing=(*context.importing, resolved))
-    return read_nodes(state.read_yaml(path, at), inner, state, Location(str(path)))
+    file_context = context._replace(file=path, importing=(*context.importing, resolved))
+    return read_nodes(state.read_yaml(path, at), file_context, state, Location(str(path)))
 
 
 def read_nodes(data: Any, context: TaskListContext, state: LoadState, at: Location) -> list[Node]:
@@ -92,8 +92,8 @@ def read_nodes(data: Any, context: TaskListContext, state: LoadState, at: Locati
 
 def _read_entry(entry: Any, context: TaskListContext, state: LoadState, at: Location) -> list[Node]:
     if not isinstance(entry, LocatedDict):
-        shown = "nothing" if entry is None else f"'{entry}'"
-        raise PlaybookError(f"a task must be a mapping, not {shown}", at=at)
+        description = "nothing" if entry is None else f"'{entry}'"
+        raise PlaybookError(f"a task must be a mapping, not {description}", at=at)
     if any(key in entry for key in _BLOCK_KEYS):
         return [_read_block(without_empty_keywords(entry, "block"), context, state, at)]
     level: Level = "handler" if context.handlers else "task"
@@ -117,16 +117,18 @@ def _read_block(
             )
         if data[key] is None:
             raise PlaybookError(f"this {key} is empty", at=key_location(data, key, at))
-    own = read_settings(data, "block", state, at)
-    inner = context._replace(settings=merge_settings(context.settings, own), in_block=True)
+    own_settings = read_settings(data, "block", state, at)
+    inner_context = context._replace(
+        settings=merge_settings(context.settings, own_settings), in_block=True
+    )
 
     def nodes(key: str) -> list[Node]:
-        return read_nodes(data.get(key), inner, state, location_of(data.get(key)) or at)
+        return read_nodes(data.get(key), inner_context, state, location_of(data.get(key)) or at)
 
     return Block(
         at=at,
         name=_read_name(data, "block", state, at),
-        settings=inner.settings,
+        settings=inner_context.settings,
         block=nodes("block"),
         rescue=nodes("rescue"),
         always=nodes("always"),
@@ -169,19 +171,19 @@ def _read_task(
         )
     if module and action_name in (*IMPORTS, *INCLUDES, "meta"):
         raise PlaybookError(f"a template cannot name the action '{module}'", at=action.at)
-    own = read_settings(data, level, state, at)
+    own_settings = read_settings(data, level, state, at)
     if action.local:
-        if own.delegate_to is not None:
+        if own_settings.delegate_to is not None:
             raise PlaybookError("a task cannot have local_action and delegate_to", at=action.at)
-        own = replace(own, delegate_to="localhost")
+        own_settings = replace(own_settings, delegate_to="localhost")
     errors: list[PlaybookError] = []
     if context.handlers and action_name == "meta":
         _check_meta_handler(action, state, errors)
     loop = _read_loop(data, state, at, errors)
     fields = _read_fields(data, level, state, at, errors)
-    own = replace(own, keyword_errors=(*own.keyword_errors, *errors))
+    own_settings = replace(own_settings, keyword_errors=(*own_settings.keyword_errors, *errors))
     args = merge_arguments(action.args, fields.pop("args", None), key_location(data, "args", at))
-    settings = merge_settings(context.settings, own)
+    settings = merge_settings(context.settings, own_settings)
     with state.errors.defer():
         check_can_run(action, settings)
     name = _read_name(data, level, state, at)
@@ -190,15 +192,15 @@ def _read_task(
         # As in Ansible, an import ignores keywords for the result of a task, such as register.
         if "notify" in fields:
             settings = replace(settings, notify=fields["notify"])
-        inner = context._replace(settings=settings)
-        args = import_arguments(action, args, data, inner, state)
+        inner_context = context._replace(settings=settings)
+        args = import_arguments(action, args, data, inner_context, state)
         if action_name == "import_role":
-            return state.import_role(args, inner, state, action.at)
-        return _import_tasks(args, inner, state, action.at)
+            return state.import_role(args, inner_context, state, action.at)
+        return _import_tasks(args, inner_context, state, action.at)
     apply = None
     if action_name in INCLUDES:
         check_include_keywords(action_name, data, at)
-        apply, args = read_apply(args, own, context.settings, state, action.at)
+        apply, args = read_apply(args, own_settings, context.settings, state, action.at)
     refuse_internal_names(action.spec, action.args, action.at)
     defaults = module_defaults_for(action_name, settings, state.catalog)
     with state.errors.defer():
@@ -215,7 +217,7 @@ def _read_task(
         role=context.role,
         loop=loop,
         apply=apply,
-        own_vars=own.vars[-1] if own.vars else {},
+        own_vars=own_settings.vars[-1] if own_settings.vars else {},
         **{"notify": settings.notify or (), **fields},
     )
     if is_template(task.action):
@@ -245,10 +247,10 @@ def _check_meta_handler(action: Action, state: LoadState, errors: list[PlaybookE
     Parameters:
         errors: as for ``read_or_defer``.
     """
-    word = action.args.get("free_form") if isinstance(action.args, dict) else None
-    if word == "end_role":
+    operation = action.args.get("free_form") if isinstance(action.args, dict) else None
+    if operation == "end_role":
         raise PlaybookError("Cannot execute 'end_role' from a handler", at=action.at)
-    if word == "flush_handlers":
+    if operation == "flush_handlers":
         with state.errors.defer(errors):
             raise PlaybookError("flush_handlers cannot be used as a handler", at=action.at)
 

@@ -15,7 +15,10 @@ from provision.located import LocatedDict, LocatedList, location_of
 from provision.playbook.expressions import is_template
 
 Reader = Callable[[str, Any, Location], Any]
-"""(name for error messages, value, location) -> normalized value. Raises PlaybookError."""
+"""A function that returns the normalized value or raises PlaybookError.
+
+Its arguments are a name for error messages, the value, and the value's location.
+"""
 
 STRATEGIES = ("linear", "free", "host_pinned", "debug")
 ORDERS = ("inventory", "reverse_inventory", "sorted", "reverse_sorted", "shuffle")
@@ -32,10 +35,10 @@ def type_error(
 ) -> PlaybookError:
     """Return the error for a value of the wrong type."""
     if isinstance(value, (dict, list)):
-        shown = "a mapping" if isinstance(value, dict) else "a list"
+        description = "a mapping" if isinstance(value, dict) else "a list"
     else:
-        shown = "nothing" if value is None else repr(value)
-    return PlaybookError(f"{name} must be {wanted}, not {shown}", at=at, hint=hint)
+        description = "nothing" if value is None else repr(value)
+    return PlaybookError(f"{name} must be {wanted}, not {description}", at=at, hint=hint)
 
 
 def anything(name: str, value: Any, at: Location) -> Any:
@@ -167,9 +170,10 @@ def task_list(name: str, value: Any, at: Location) -> Any:
     if value is None or isinstance(value, list):
         return sequence(name, value, at)
     is_mapping = isinstance(value, dict)
-    shown = "a mapping" if is_mapping else value
+    description = "a mapping" if is_mapping else value
     raise PlaybookError(
-        f"A malformed block was encountered while loading {name}: {shown} should be a list or None",
+        f"A malformed block was encountered while loading {name}: "
+        f"{description} should be a list or None",
         at=at,
         hint="begin each task with '- '" if is_mapping else None,
     )
@@ -246,7 +250,7 @@ def order(name: str, value: Any, at: Location) -> Any:
 
 
 def choice(name: str, value: str, at: Location, choices: tuple[str, ...]) -> str:
-    """Return the value if it is a known one. Raises PlaybookError otherwise."""
+    """Return the value if it is one of the choices. Raises PlaybookError otherwise."""
     if value in choices:
         return value
     hint = did_you_mean(value, choices) or f"supported: {', '.join(choices)}"

@@ -2,7 +2,7 @@
 
 Everything here subscribes to the runner's events. ``console`` and ``command_output`` write to the
 terminal. The functions below are context managers for reports. Each returns a subscriber and
-writes the file when its block ends, also if the run was interrupted.
+writes the file when its block ends, even if the run was interrupted.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def html(path: Path, title: str = "provision") -> Iterator[CommandRecord]:
 def problems(code_quality: Path | None) -> Iterator[Subscriber]:
     """Report the lines of playbooks that failed, including an error that ends the block.
 
-    GitHub Actions gets annotations. ``code_quality`` is GitLab's report.
+    On GitHub Actions, print annotations. ``code_quality`` is the path of GitLab's report.
 
     Raises:
         ProvisionError: the report cannot be written.

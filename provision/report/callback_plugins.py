@@ -33,12 +33,12 @@ _STYLES = {
     "bright purple": "warning",
     "dark gray": "retry",
 }
-"""The default colors of Ansible, and the styles of the console with the same meaning."""
+"""Maps Ansible's default colors to the console styles with the same meaning."""
 _INCLUDES = {
     "include_tasks": "task_include.TaskInclude",
     "include_role": "role_include.IncludeRole",
 }
-_KEYWORDS = {
+_KEYWORD_ARGUMENTS = {
     "v2_playbook_on_task_start": "is_conditional",
     "v2_runner_on_failed": "ignore_errors",
 }
@@ -56,8 +56,8 @@ def find_callbacks(
         stdout: A plugin that replaces the console, or "".
         arguments: The command line as plugins see it, with Ansible's names.
     """
-    adjacent = any(any(folder.glob("*.py")) for folder in PLUGINS.folders("callback"))
-    if not (enabled or stdout or adjacent):
+    has_adjacent_plugins = any(any(folder.glob("*.py")) for folder in PLUGINS.folders("callback"))
+    if not (enabled or stdout or has_adjacent_plugins):
         return None
     loader = PLUGINS.loader("callback")
     if loader is None:
@@ -85,12 +85,12 @@ def find_callbacks(
 
 
 def _needs_enabling(plugin: Any) -> bool:
-    older = getattr(plugin, "CALLBACK_NEEDS_WHITELIST", False)
-    return bool(getattr(plugin, "CALLBACK_NEEDS_ENABLED", older))
+    legacy_flag = getattr(plugin, "CALLBACK_NEEDS_WHITELIST", False)
+    return bool(getattr(plugin, "CALLBACK_NEEDS_ENABLED", legacy_flag))
 
 
 def _load(plugin: Any, name: str, console: Subscriber) -> Any:
-    """Return an instance of a plugin, or None with a warning."""
+    """Return an instance of a plugin. If that fails, warn and return None."""
     reason = "it was not found"
     if plugin:
         try:
@@ -143,7 +143,7 @@ class CallbackPlugins:
         if not self._replaces_console or isinstance(event, Warned):
             self._console(event)
         for method, *arguments in self._calls(event):
-            keyword = _KEYWORDS.get(method)
+            keyword = _KEYWORD_ARGUMENTS.get(method)
             keywords = {keyword: arguments.pop()} if keyword else {}
             self._call(method, arguments, keywords)
 
@@ -151,12 +151,12 @@ class CallbackPlugins:
         for plugin in self._plugins:
             if plugin.disabled:
                 continue
-            # Plugins change results, so each gets its own. The copy reads its data on first use.
-            own = [copy.copy(a) if _is_result(a) else a for a in arguments]
-            plugin._current_task_result = next(filter(_is_result, own), None)
+            # Plugins modify results, so each plugin gets a copy, which reads its data on first use.
+            plugin_arguments = [copy.copy(a) if _is_result(a) else a for a in arguments]
+            plugin._current_task_result = next(filter(_is_result, plugin_arguments), None)
             try:
-                getattr(plugin, method)(*own, **keywords)
-                plugin.v2_on_any(*own, **keywords)
+                getattr(plugin, method)(*plugin_arguments, **keywords)
+                plugin.v2_on_any(*plugin_arguments, **keywords)
             except Exception as error:  # noqa: BLE001 - foreign code may raise anything
                 name = plugin._load_name
                 reason = f"{type(error).__name__}: {error}"
@@ -203,11 +203,11 @@ class CallbackPlugins:
         match event:
             case events.ItemFinished():
                 result = {**event.result, "_ansible_item_label": event.label}
-                word = _outcome(event.status).replace("unreachable", "failed")
-                finished = self._result(self._delegated(event), event.host, result)
+                outcome = _outcome(event.status).replace("unreachable", "failed")
+                task_result = self._result(self._task_with_delegate(event), event.host, result)
                 if result.get("diff") and result.get("changed"):
-                    yield "v2_on_file_diff", finished
-                yield f"v2_runner_item_on_{word}", finished
+                    yield "v2_on_file_diff", task_result
+                yield f"v2_runner_item_on_{outcome}", task_result
             case events.Retrying():
                 task = self._tasks[event.task_id]
                 yield "v2_runner_retry", self._result(task, event.host, event.result)
@@ -216,27 +216,27 @@ class CallbackPlugins:
                 task = self._tasks[event.task_id]
                 yield "v2_runner_on_async_poll", self._result(task, event.host, job)
             case events.HostFinished():
-                word, task = _outcome(event.status), self._delegated(event)
+                outcome, task = _outcome(event.status), self._task_with_delegate(event)
                 if event.status is Status.FAILED and task.ignore_errors is not None:
                     task.ignore_errors = event.ignored  # the keyword may be a template
-                finished = self._result(task, event.host, event.result)
+                task_result = self._result(task, event.host, event.result)
                 if event.result.get("ansible_job_id") and event.result.get("finished"):
-                    yield f"v2_runner_on_async_{word}", finished
+                    yield f"v2_runner_on_async_{outcome}", task_result
                 for name in event.notify:
                     handler = _playbook_object("handler.Handler", name, None)
                     yield "v2_playbook_on_notify", handler, event.host
                 if event.result.get("diff") and event.result.get("changed"):
-                    yield "v2_on_file_diff", finished
+                    yield "v2_on_file_diff", task_result
                 ignored = (task.ignore_errors,) if event.status is Status.FAILED else ()
-                yield f"v2_runner_on_{word}", finished, *ignored
+                yield f"v2_runner_on_{outcome}", task_result, *ignored
 
     def _host(self, name: str) -> Any:
         if name not in self._hosts:
             self._hosts[name] = import_module("ansible.inventory.host").Host(name)
         return self._hosts[name]
 
-    def _delegated(self, event: events.ItemFinished | events.HostFinished) -> Any:
-        """Return a task with the host that it was delegated to."""
+    def _task_with_delegate(self, event: events.ItemFinished | events.HostFinished) -> Any:
+        """Return a copy of the event's task with ``delegate_to`` set."""
         task = copy.copy(self._tasks[event.task_id])
         task.delegate_to = event.delegate
         return task
@@ -263,9 +263,9 @@ class CallbackPlugins:
         return result_class(self._host(host), task, data, fields)
 
     def _included(self, event: events.Included) -> Any:
-        kind: Any = import_module("ansible.playbook.included_file").IncludedFile
+        included_file_class: Any = import_module("ansible.playbook.included_file").IncludedFile
         values = {"item": event.label} if event.label else {}
-        included = kind(event.source, {}, values, self._tasks[event.task_id])
+        included = included_file_class(event.source, {}, values, self._tasks[event.task_id])
         for host in event.hosts:
             included.add_host(self._host(host))
         return included

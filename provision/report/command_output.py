@@ -17,7 +17,7 @@ from provision.runner import events
 from provision.runner.events import Event, Status, Subscriber
 from provision.terminal import clean
 
-_RESULTS = {0: 0, 1: 0, 2: 1}
+_RESULT_VERBOSITY = {0: 0, 1: 0, 2: 1}
 """The verbosity of playbook results for each number of -v options. One -v shows the tasks."""
 _PERMANENT_PREFIXES = {"warning: ": "warning", "note: ": ""}
 """The prefixes of progress lines that stay visible, and their styles."""
@@ -104,7 +104,7 @@ class CommandOutput:
             self._screen.close()
 
     def flush(self) -> None:
-        """Write the lines of the oldest phase, and those of the next one once it has ended."""
+        """Write the pending lines of the phases in order, up to the first one that still runs."""
         with self._lock:
             while self._phases:
                 phase = self._phases[0]
@@ -116,7 +116,7 @@ class CommandOutput:
                     break
 
     def under_way(self) -> list[UnderWay]:
-        """Return what the command waits for, for screens that show it."""
+        """Return the running phases, or with -v the running tasks, for screens to show."""
         phases = [phase for phase in list(self._phases) if not phase.ended]
         if self.verbosity:
             return [entry for phase in phases for entry in phase.tracker.under_way()]
@@ -167,7 +167,7 @@ class PhaseOutput:
         self._detail = ""
         self._hosts: Sequence[str] = ()
         display = Display(result_format="yaml", ok_hosts=output.verbosity > 0)
-        self._narrator = Narrator(_RESULTS.get(output.verbosity, 3), display)
+        self._narrator = Narrator(_RESULT_VERBOSITY.get(output.verbosity, 3), display)
         self._failed_items: dict[tuple[int, str], list[events.ItemFinished]] = {}
         self._notes: set[str] = set()
         self._tasks: dict[int, str] = {}
@@ -206,7 +206,7 @@ class PhaseOutput:
         if self._output.verbosity:
             self.write(list(self._narrator.tell(event)))
         else:
-            self.write(list(self._essentials(event)))
+            self.write(list(self._essential_lines(event)))
 
     def write(self, lines: list[Line]) -> None:
         """Write lines above the phase's result."""
@@ -255,8 +255,8 @@ class PhaseOutput:
         mark = "✗" if self.failed else "✓"
         return PhaseRow(mark, self.title, clean(self.result), seconds(self.ended - self.began))
 
-    def _essentials(self, event: Event) -> Iterator[Line]:
-        """Return messages of ``debug`` tasks, and failed tasks that nothing ignores or rescues."""
+    def _essential_lines(self, event: Event) -> Iterator[Line]:
+        """Yield ``debug`` messages, warnings, and failures that are neither ignored nor rescued."""
         match event:
             case events.TaskStarted() | events.Warned():
                 yield from self._narrator.tell(event)

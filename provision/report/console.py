@@ -84,7 +84,8 @@ def terminal_abilities(stream: TextIO, color: bool | None) -> tuple[bool, bool]:
     """Return whether lines can be redrawn in place, and whether to use colors.
 
     Parameters:
-        color: False disables both. None uses colors on a terminal, unless NO_COLOR is set.
+        color: False disables both redrawing and colors. None uses colors on a terminal, unless
+            NO_COLOR is set.
     """
     terminal = stream.isatty() and os.environ.get("TERM", "") != "dumb"
     if color is None:
@@ -92,7 +93,7 @@ def terminal_abilities(stream: TextIO, color: bool | None) -> tuple[bool, bool]:
     return terminal and color, color
 
 
-# Seconds
+# Seconds before the first "still running" line, and between later ones.
 FIRST_REMINDER, NEXT_REMINDERS = 5.0, 15.0
 
 _CODES = {
@@ -156,13 +157,13 @@ class PlainScreen:
         try:
             for line in lines:
                 stream = self._errors if line.error else self._stream
-                if stream is not previous:  # Keep the order if both are the same file.
+                if stream is not previous:  # Keep the order if both streams are the same file.
                     previous.flush()
                     previous = stream
                 stream.write(_encodable(self._styled(line) + "\n", stream))
             previous.flush()
         except BrokenPipeError:
-            # The reader ended, as in `... | head`. The run continues, so that no host is left
+            # The reader has exited, as in `... | head`. The run continues, so that no host is left
             # half configured.
             self._pipe_closed = True
 
@@ -177,24 +178,26 @@ class PlainScreen:
         return f"\x1b[{code}m{text}\x1b[0m" if code else text
 
     def _watch(self) -> None:
-        reminded: dict[tuple[str, int], float] = {}
+        last_reminders: dict[tuple[str, int], float] = {}
         while not self._closed.wait(min(1.0, self._first_reminder / 2)):
             now = time.time()
             under_way = self._progress.under_way()
-            reminded = {
-                key: reminded.get(key, entry.since + self._first_reminder - self._next_reminders)
+            last_reminders = {
+                key: last_reminders.get(
+                    key, entry.since + self._first_reminder - self._next_reminders
+                )
                 for entry in under_way
                 for key in [(entry.host, entry.task_id)]
             }
-            due = [
+            due_entries = [
                 entry
                 for entry in under_way
-                if now - reminded[entry.host, entry.task_id] >= self._next_reminders
+                if now - last_reminders[entry.host, entry.task_id] >= self._next_reminders
             ]
-            if due:
+            if due_entries:
                 # Reset all timers together, so that a reminder per host does not fill the log.
-                reminded.update(dict.fromkeys(reminded, now))
-                self.write([Line(text) for text in still_running(due, now)])
+                last_reminders.update(dict.fromkeys(last_reminders, now))
+                self.write([Line(text) for text in still_running(due_entries, now)])
 
 
 def still_running(entries: list[UnderWay], now: float) -> list[str]:

@@ -36,8 +36,8 @@ def diff_lines(diff: Any) -> list[str]:
     return [line.rstrip("\n") for line in lines]
 
 
-def _header(which: str, name: Any) -> str:
-    return f"{which}: {clean(str(name))}" if name else which
+def _header(label: str, name: Any) -> str:
+    return f"{label}: {clean(str(name))}" if name else label
 
 
 def _lines(value: Any) -> list[str]:

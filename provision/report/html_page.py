@@ -35,7 +35,7 @@ _FOLDER = Path(__file__).with_name("page")
 _MAX_DIFF_LINES = 2000
 """The maximum length of a diff on the page. The page shows how many lines are omitted."""
 _TOLERANCE = 0.01
-"""The seconds that two bars may overlap in the same row of the timeline."""
+"""The maximum overlap in seconds of two bars in the same row of the timeline."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,8 +106,8 @@ class Lane:
     def add(
         self, start: float, duration: float, status: str, task: int = 0, label: str = ""
     ) -> None:
-        free = (row for row, end in enumerate(self.ends) if end <= start + _TOLERANCE)
-        row = next(free, len(self.ends))
+        free_rows = (row for row, end in enumerate(self.ends) if end <= start + _TOLERANCE)
+        row = next(free_rows, len(self.ends))
         self.ends[row : row + 1] = [start + duration]
         self.bars.append(Bar(start, duration, status, task, row, label))
 
@@ -140,7 +140,7 @@ def page(record: CommandRecord) -> str:
     ]
     hosts = _hosts(record, tasks)
     lanes = _lanes(record, tasks, [host.name for host in hosts])
-    first = min((bar.start for lane in lanes for bar in lane.bars), default=0.0)
+    first_start = min((bar.start for lane in lanes for bar in lane.bars), default=0.0)
     failed_checks = [check for check in record.checks if check.outcome == "failed"]
     script, style = (_FOLDER.joinpath(name).read_text("utf-8") for name in ("page.js", "page.css"))
     digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
@@ -157,8 +157,9 @@ def page(record: CommandRecord) -> str:
             phases=[phase for phase in record.phases if phase.result and not record.checks],
             hosts=hosts,
             lanes=lanes,
-            first=first,
-            span=max([first + 0.001, *(end for lane in lanes for end in lane.ends)]) - first,
+            first=first_start,
+            span=max([first_start + 0.001, *(end for lane in lanes for end in lane.ends)])
+            - first_start,
             plays=plays,
             areas=_areas(record.checks),
             warnings=dict.fromkeys(text for run in record.runs for text in run.warnings),
@@ -269,7 +270,7 @@ def _in_order(counts: Mapping[str, int]) -> dict[str, int]:
 
 
 def _status(outcome: Outcome) -> str:
-    """Return the status, or ``ignored`` or ``rescued`` for such a failure."""
+    """Return an outcome's status, or ``ignored`` or ``rescued`` if its failure was handled."""
     return "ignored" if outcome.ignored else "rescued" if outcome.rescued else outcome.status.value
 
 

@@ -23,7 +23,7 @@ With ``--json`` every object has ``event`` (the name of a class in
 ``status`` is ok, changed, skipped, failed or unreachable. A ``location`` is
 ``{"file", "line", "column"}`` or null. ``recap`` maps hosts to counts. ``stats`` maps hosts to the
 data of set_stats, with "" for data of the whole run. Events of the same task have the same
-``task_id``, which is only unique in its file.
+``task_id``, which is unique only within one log file.
 """
 
 from __future__ import annotations

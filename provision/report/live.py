@@ -49,7 +49,7 @@ class LiveScreen:
         self._live = Live(
             console=self._console,
             get_renderable=self._table,
-            auto_refresh=False,  # Its thread and ``write`` would draw at the same time.
+            auto_refresh=False,  # Rich's thread would draw at the same time as ``write``.
             transient=True,
             redirect_stdout=False,
             redirect_stderr=False,
@@ -129,11 +129,11 @@ class PhaseScreen(LiveScreen):
     def _table(self) -> RenderableType:
         frame = str(self._spinner.render(time.time()))
         rows = [
-            row if row.mark else row._replace(mark=frame, text=_shortened(row.text))
+            row if row.mark else row._replace(mark=frame, text=_shorten(row.text))
             for row in self._rows()
         ]
         return Group(*(Text(str(row), no_wrap=True, overflow="ellipsis") for row in rows))
 
 
-def _shortened(text: str, width: int = 44) -> str:
+def _shorten(text: str, width: int = 44) -> str:
     return text if len(text) <= width else f"{text[: width - 1]}…"

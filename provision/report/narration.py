@@ -1,7 +1,7 @@
 """Turn events into lines of text.
 
 The lines are those of ansible-playbook's default callback, because people and scripts are used to
-them. Failures also have the reason, the location and a hint.
+them. Failures also show the reason, the location and a hint.
 """
 
 from __future__ import annotations
@@ -195,19 +195,19 @@ class Narrator:
             )
 
     def _host(self, event: events.HostFinished) -> Iterator[Line]:
-        failed_items = self._any_item_failed.pop((event.task_id, event.host), None)
+        any_item_failed = self._any_item_failed.pop((event.task_id, event.host), None)
         yield from self._job(event)
         start = f"{_STATUS_WORDS[event.status]}: [{_host_name(event)}]"
         if event.status in (Status.FAILED, Status.UNREACHABLE):
             if event.status is Status.UNREACHABLE:
                 yield from self._failed(f"{start}: UNREACHABLE! =>", event)
-            elif not failed_items:
+            elif not any_item_failed:
                 yield from self._failed(f"{start}: FAILED! =>", event)
             if event.ignored:
                 yield Line("...ignoring", "ignored")
             elif event.rescued:
                 yield Line("...rescuing", "ignored")
-        elif failed_items is None or event.status is Status.SKIPPED:
+        elif any_item_failed is None or event.status is Status.SKIPPED:
             yield from self._succeeded(start, event)
 
     def _job(self, event: events.HostFinished) -> Iterator[Line]:
@@ -240,10 +240,10 @@ class Narrator:
         if at is not None:
             yield f"Origin: {_absolute(at)}"
         key = (event.task_id, at)
-        shown = key in self._excerpts or event.status is Status.UNREACHABLE
-        if at is not None and task is not None and not shown and not task.no_log:
+        skip_excerpt = key in self._excerpts or event.status is Status.UNREACHABLE
+        if at is not None and task is not None and not skip_excerpt and not task.no_log:
             self._excerpts.add(key)
-            # Without context, because the lines around it may belong to a task with no_log.
+            # Show no context, because the surrounding lines may belong to a task with no_log.
             if excerpt := at.excerpt(context=0):
                 yield from indent(excerpt, "")
         if hint := result.get("hint"):
@@ -265,8 +265,8 @@ class Narrator:
             return
         yield from self._heading(event.task_id)
         yield from self._warnings(result)
-        always = bool(result.get(events.ALWAYS_SHOWN))
-        if always or (self._verbosity and module not in _FACT_MODULES):
+        always_shown = bool(result.get(events.ALWAYS_SHOWN))
+        if always_shown or (self._verbosity and module not in _FACT_MODULES):
             yield Line(f"{start} => {self._serialized(event)}", status.value)
         else:
             yield Line(start, status.value)

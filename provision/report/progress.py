@@ -43,7 +43,7 @@ class UnderWay(NamedTuple):
 
 
 class Follower(Protocol):
-    """Returns what is running. Screens call it from a thread of their own."""
+    """A source of running tasks. Screens query it from their own thread."""
 
     def under_way(self) -> list[UnderWay]: ...
 

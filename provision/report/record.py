@@ -95,8 +95,8 @@ class Recorder:
                 if task is not None:
                     task.outcomes.append(_outcome(event))
             case events.Warned():
-                where = f"{event.location}: " if event.location else ""
-                self.warnings.append(where + event.message)
+                prefix = f"{event.location}: " if event.location else ""
+                self.warnings.append(prefix + event.message)
             case events.RunFinished():
                 self.finished = event
 
@@ -111,10 +111,10 @@ class Recorder:
 
 
 def _outcome(event: events.HostFinished) -> Outcome:
-    reason, more = "", ""
+    reason, failure_details = "", ""
     if event.status in (Status.FAILED, Status.UNREACHABLE):
         reason = failure_message(event.result)
-        more = "\n".join([*details(event.result), *_failed_items(event.result)])
+        failure_details = "\n".join([*details(event.result), *_failed_items(event.result)])
     elif event.status is Status.SKIPPED:
         reason = message(event.result) or str(event.result.get("skip_reason", ""))
     return Outcome(
@@ -123,7 +123,7 @@ def _outcome(event: events.HostFinished) -> Outcome:
         ended=event.at,
         duration=event.duration,
         message=reason,
-        details=more,
+        details=failure_details,
         ignored=event.ignored,
         rescued=event.rescued,
         delegate=event.delegate,
@@ -183,7 +183,7 @@ class DrillRecord:
     """A drill.
 
     Parameters:
-        moments: what happened, with the seconds since the drill began.
+        moments: pairs of the seconds since the drill began and a description of what happened.
     """
 
     name: str

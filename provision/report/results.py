@@ -66,13 +66,13 @@ def failure_message(result: Mapping[str, Any]) -> str:
     text = message(result)
     if text:
         return text
-    failed = [
+    failed_items = [
         item
         for item in result.get("results") or ()
         if isinstance(item, dict) and item.get("failed")
     ]
-    if failed:
-        return f"{len(failed)} of {len(result['results'])} items failed"
+    if failed_items:
+        return f"{len(failed_items)} of {len(result['results'])} items failed"
     if result.get("censored"):
         return clean(str(result["censored"]))
     rc = result.get("rc")
@@ -127,27 +127,27 @@ def serialized(
         pretty: whether to indent JSON. None indents it where Ansible does.
     """
     if module == "debug" and "msg" in result:
-        shown: dict[str, Any] = {"msg": result["msg"]}
+        shown_fields: dict[str, Any] = {"msg": result["msg"]}
     else:
-        hidden = _SHOWN_ELSEWHERE | (_HIDDEN_FOR_DEBUG if module == "debug" else frozenset())
+        hidden_keys = _SHOWN_ELSEWHERE | (_HIDDEN_FOR_DEBUG if module == "debug" else frozenset())
         if verbosity < _EVERYTHING:
-            hidden |= {"diff", "invocation"}
+            hidden_keys |= {"diff", "invocation"}
         if _is_loop(result):
-            hidden |= {"results"}
-        shown = {
+            hidden_keys |= {"results"}
+        shown_fields = {
             key: value
             for key, value in result.items()
-            if key not in hidden and not str(key).startswith("_ansible_")
+            if key not in hidden_keys and not str(key).startswith("_ansible_")
         }
     if as_format == "yaml":
         for name in ("stdout", "stderr"):
-            if pretty is not False and name in shown and f"{name}_lines" in shown:
-                shown[f"{name}_lines"] = "<omitted>"
-        return "\n" + "\n".join(indent(as_yaml(shown)))
+            if pretty is not False and name in shown_fields and f"{name}_lines" in shown_fields:
+                shown_fields[f"{name}_lines"] = "<omitted>"
+        return "\n" + "\n".join(indent(as_yaml(shown_fields)))
     indented = pretty or (
         pretty is None and (verbosity >= _EVERYTHING or bool(result.get(ALWAYS_SHOWN)))
     )
-    return as_json(shown, indented=indented)
+    return as_json(shown_fields, indented=indented)
 
 
 def _is_loop(result: Mapping[str, Any]) -> bool:

@@ -42,14 +42,14 @@ _Dumper.add_representer(str, _string)
 
 def as_yaml(value: Any) -> str:
     """Return a value as readable YAML, with sorted keys and multi-line strings as blocks."""
-    dumped = yaml.dump(
-        _cleaned(plain_value(value)),
+    text = yaml.dump(
+        _clean_strings(plain_value(value)),
         Dumper=_Dumper,
         default_flow_style=False,
         allow_unicode=True,
         indent=4,
     )
-    return dumped.removesuffix("...\n").rstrip("\n")
+    return text.removesuffix("...\n").rstrip("\n")
 
 
 def as_json(value: Any, *, indented: bool = False) -> str:
@@ -58,14 +58,14 @@ def as_json(value: Any, *, indented: bool = False) -> str:
     return json.dumps(plain_value(value), indent=indent, ensure_ascii=False, sort_keys=True)
 
 
-def _cleaned(value: Any) -> Any:
+def _clean_strings(value: Any) -> Any:
     if isinstance(value, str):
         # A block scalar cannot contain spaces at the end of lines.
         return "\n".join(line.rstrip() for line in clean(value).split("\n"))
     if isinstance(value, dict):
-        return {clean(key): _cleaned(inner) for key, inner in value.items()}
+        return {clean(key): _clean_strings(inner) for key, inner in value.items()}
     if isinstance(value, list):
-        return [_cleaned(inner) for inner in value]
+        return [_clean_strings(inner) for inner in value]
     return value
 
 
@@ -77,7 +77,7 @@ def one_line(value: Any) -> str:
 
 
 def indent(text: str, by: str = "    ") -> list[str]:
-    """Return the lines of a text with an indentation."""
+    """Split a text into lines and indent them."""
     return [(by + line).rstrip() for line in clean(text).split("\n")]
 
 

@@ -20,12 +20,12 @@ class LazyCatalog(Catalog):
     def __init__(self) -> None:
         super().__init__(())
         self._complete = False
-        self._requested: set[str] = set()
+        self._requested_names: set[str] = set()
 
     def own(self, name: str) -> Spec | None:
-        if name not in self._requested:
+        if name not in self._requested_names:
             self._import(name)  # harmless if two threads do it at the same time
-            self._requested.add(name)
+            self._requested_names.add(name)
         return super().own(name)
 
     def names(self) -> list[str]:
@@ -37,11 +37,11 @@ class LazyCatalog(Catalog):
         return super().suggest(name)
 
     def _import(self, name: str) -> None:
-        short = name.rpartition(".")[2]
+        short_name = name.rpartition(".")[2]
         if self._complete:
             return
-        if short in ACTIONS:
-            self.add(ACTIONS[short].spec)
+        if short_name in ACTIONS:
+            self.add(ACTIONS[short_name].spec)
         elif (module := resolve(name)) is not None:
             self.add(module_spec(module))
 

@@ -17,8 +17,8 @@ class Censor:
     """Removes secrets from the results of one task on one host.
 
     Attributes:
-        no_log: Hide everything but how the task ended.
-        secrets: Texts to hide wherever they occur.
+        no_log: Hide everything except the task's status.
+        secrets: Strings to hide wherever they occur.
         arguments: The arguments of the last module call, shown with ``-vvv``.
         always_shown: The console shows the results even without ``-v``.
     """
@@ -43,9 +43,11 @@ class Censor:
                 shown["msg"] = result.get("msg", "")
             return {"censored": CENSORED, **shown}
         # `debug` and `assert`, which are always shown, call no module.
-        called = not (self.always_shown or result.get("skipped") or result.get("unreachable"))
-        if self._verbosity > 2 and self.arguments and called:
-            # The content of a file may hold secrets, and --diff shows it.
+        called_module = not (
+            self.always_shown or result.get("skipped") or result.get("unreachable")
+        )
+        if self._verbosity > 2 and self.arguments and called_module:
+            # Leave out a file's content, which may hold secrets. Users can see it with --diff.
             args = {name: arg for name, arg in self.arguments.items() if name != "content"}
             result = {**result, "invocation": {"module_args": args}}
         shown = dict(hide_values(result, self.secrets))

@@ -1,4 +1,4 @@
-"""Actions, and the context that they get: the rendered task, and the session to its host."""
+"""Actions and their context, which holds the rendered task and the session to its host."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ class TaskContext:
     """One attempt of a task on one host, for one item if the task has a loop.
 
     Parameters:
-        host: The inventory's name of the host that the task is for.
+        host: The inventory name of the task's host.
         scope: The variables, including the loop's item.
         args: The arguments, rendered and validated.
         outcome: The task's outcome, where the action records effects other than its result.
         censor: Decides what events show of the result.
         connect: Returns the connection of the task.
-        open_files_limit: Renders the limit of open files, which only calls of modules need.
+        open_files_limit: Renders the limit on open files, which only module calls need.
         extras: Variables of the loop's item and of the includes around the task.
         items: How many entries of ``extras`` belong to the item. They come first.
-        poll: Seconds between the lines that say that the task's background job is still running. 0
-            does not wait for the job.
+        poll: Seconds between progress reports for the task's background job. With 0, the task does
+            not wait for the job.
         delegate: The host that runs the task instead of ``host``.
         before_call: Called with each request before it is sent, or with None by an action that
             makes several calls. `strategies.pipelining` uses it.
@@ -94,7 +94,7 @@ class TaskContext:
         return self.opened
 
     def reconnect(self) -> None:
-        """Close the session. The next call opens another."""
+        """Close the session. The next call opens a new one."""
         self.run.sessions.reset(self.connection.target)
         self.opened = None
 
@@ -134,10 +134,10 @@ class TaskContext:
             self.run.first_use(self.session)
             self._trace(request)
             return self.session.submit(request)
-        except Unreachable as error:  # result() raises it, so that nobody tries to connect again
-            failed: Future[Reply] = Future()
-            failed.set_exception(error)
-            return failed
+        except Unreachable as error:  # result() raises it, so the task does not connect again
+            future: Future[Reply] = Future()
+            future.set_exception(error)
+            return future
 
     def _trace(self, request: Request) -> None:
         """Publish a call without its arguments, which may be secret."""
@@ -178,7 +178,7 @@ class TaskContext:
         )
 
     def result_of(self, reply: Reply) -> Result:
-        """Return the result in a reply, and count the time that the module took."""
+        """Return the result in a reply, and add the module's run time to the outcome."""
         self.outcome.on_node += reply.seconds
         result = dict(reply.result)
         add_lines(result)
@@ -193,8 +193,12 @@ class TaskContext:
 
     def inherited(self) -> tuple[Mapping[str, Any], ...]:
         """Return the variables of the loop's item and of the includes, for included tasks."""
-        own = self.task.own_vars
-        return (*self.extras[: self.items], own, *self.extras[self.items :]) if own else self.extras
+        own_vars = self.task.own_vars
+        return (
+            (*self.extras[: self.items], own_vars, *self.extras[self.items :])
+            if own_vars
+            else self.extras
+        )
 
     def defaults_of(self, module: str) -> dict[str, Any]:
         """Return the task's ``module_defaults`` for a module that its action runs."""

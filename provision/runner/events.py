@@ -33,14 +33,14 @@ class Status(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Event:
-    """Something that happened ``at`` a time, in seconds since the epoch."""
+    """The base class of events. ``at`` is the time of the event in seconds since the epoch."""
 
     at: float = field(default_factory=time.time)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class PlaybookStarted(Event):
-    """A playbook with this number of plays begins."""
+    """A playbook begins. ``plays`` is its number of plays."""
 
     path: str
     plays: int = 0
@@ -65,13 +65,13 @@ class NoHosts(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class TaskStarted(Event):
-    """A task begins on its hosts, or with the free strategy on the first of them.
+    """A task begins on its hosts. With the free strategy, it begins on the first of them.
 
     Parameters:
         path: ``role : task``, as the console shows it.
         module: The module's short name.
-        hosts: The hosts on which it begins; empty if they are not known.
-        no_log: Its source lines may contain secrets and must not be shown.
+        hosts: The hosts on which the task begins; empty if they are not known.
+        no_log: The task's source lines may contain secrets and must not be shown.
         task: The task as written, for callback plugins. Reports do not contain it. With ``no_log``
             it has no arguments and no variables.
     """
@@ -104,7 +104,7 @@ class Included(Event):
 
     Parameters:
         source: The path of the task file, or the name of the role.
-        label: The loop's item that it was included for; "" without a loop.
+        label: The loop item for which the tasks were included; "" without a loop.
     """
 
     task_id: int
@@ -118,7 +118,7 @@ class MetaFinished(Event):
     """A host has run or skipped a ``meta`` task, which has no other events and no result.
 
     Parameters:
-        message: Its effect, such as "ending play".
+        message: The task's effect, such as "ending play".
         path: ``role : task``; "" if the console shows no heading, as with the free strategy.
         skipped: A condition excluded the host.
     """
@@ -170,8 +170,8 @@ class HostFinished(Event):
         delegate: The host that ran the task instead of ``host``.
         notify: The handlers that the task notified.
         duration: How long the task took, in seconds.
-        on_node: How long its modules ran on the node, in seconds. That may be before the task
-            began, because tasks are sent early.
+        on_node: How long its modules ran on the node, in seconds. They may have run before the task
+            began, because tasks can be sent early.
     """
 
     task_id: int
@@ -197,7 +197,7 @@ class Warned(Event):
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Traced(Event):
-    """The runner has taken an internal step. Only runs with the option ``trace`` publish it."""
+    """The runner has taken an internal step. This event is only published with ``trace``."""
 
     message: str
 
@@ -234,7 +234,7 @@ class RunFinished(Event):
     """The run has ended.
 
     Parameters:
-        stats: The values of set_stats by host; "" has those of the whole run.
+        stats: The values of set_stats by host; the key "" is for the whole run.
     """
 
     recap: Mapping[str, Tally]

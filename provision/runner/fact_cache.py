@@ -20,10 +20,10 @@ from urllib.parse import quote
 
 
 class FactCache(Protocol):
-    """Facts by host."""
+    """Stores facts by host."""
 
     def read(self, host: str) -> dict[str, Any]:
-        """Return the facts of a host. There are none if they are too old or unreadable."""
+        """Return the facts of a host, or an empty dictionary if they are expired or unreadable."""
         ...
 
     def write(self, host: str, facts: Mapping[str, Any]) -> None:
@@ -40,7 +40,7 @@ class FactFiles:
     """Implements ``FactCache`` with one JSON file per host in a folder, as `jsonfile` does.
 
     Parameters:
-        prefix: The start of all file names.
+        prefix: The prefix of all file names.
         timeout: The facts' maximum age in seconds, or None for no limit.
     """
 
@@ -86,19 +86,19 @@ class PluginCache:
 
     def __init__(self, plugin: Any) -> None:
         self._plugin = plugin
-        self._turn = threading.Lock()
+        self._lock = threading.Lock()
 
     def read(self, host: str) -> dict[str, Any]:
         from provision.templating.plugins import without_marks
 
-        with self._turn, suppress(Exception):  # foreign code may raise anything
+        with self._lock, suppress(Exception):  # foreign code may raise anything
             facts = without_marks(self._plugin.get(host))
             return facts if isinstance(facts, dict) else {}
         return {}
 
     def write(self, host: str, facts: Mapping[str, Any]) -> None:
         try:
-            with self._turn:
+            with self._lock:
                 self._plugin.set(host, _plain_facts(facts))
         except Exception as error:  # noqa: BLE001 - foreign code may raise anything
             logging.getLogger(__name__).warning(
@@ -106,14 +106,14 @@ class PluginCache:
             )
 
     def remove(self, host: str) -> None:
-        with self._turn, suppress(KeyError):
+        with self._lock, suppress(KeyError):
             self._plugin.delete(host)
 
 
 def _plain_facts(facts: Mapping[str, Any]) -> Any:
     """Return facts as JSON data, without the keys from which ansible-core restores its own types.
 
-    With these keys, a node could mark its text as a template for an Ansible that shares the cache.
+    With these keys, a node could make Ansible treat its text as a template if the cache is shared.
     """
 
     def without_type_keys(mapping: dict[str, Any]) -> dict[str, Any]:
@@ -123,7 +123,7 @@ def _plain_facts(facts: Mapping[str, Any]) -> Any:
 
 
 def find_plugin_cache(name: str) -> PluginCache | None:
-    """Return the cache of a plugin, or None with a warning if the plugin cannot be used."""
+    """Return the cache of a plugin. Warn and return None if the plugin cannot be used."""
     from provision.templating.plugins import PLUGINS  # few runs need it
 
     loader, reason = PLUGINS.loader("cache"), "it was not found"

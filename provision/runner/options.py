@@ -18,7 +18,7 @@ class RunOptions:
     Parameters:
         check: Report what would change, but change nothing.
         diff: Show the differences in files.
-        tags, skip_tags: Select tasks. Without ``tags`` all run except for those tagged ``never``.
+        tags, skip_tags: Select tasks. By default, all tasks run except those tagged ``never``.
         limit: A host pattern that applies to every play.
         extra_vars: Variables of ``-e``, which take precedence over all others.
         forks: How many hosts run tasks at the same time.
@@ -31,16 +31,16 @@ class RunOptions:
         vault: Decrypts vault values and files, if there is a password.
         remote_user, private_key, connection, become, become_user, become_method: Defaults that
             plays, tasks and variables override, as in Ansible.
-        password: The password to log in with, unless a variable has one.
+        password: The password to log in with, unless a variable sets one.
         become_password: The password for sudo or su. It is sent over stdin.
         timeout: How long a connection may take, in seconds.
         task_timeout: How long a task without ``timeout`` may take on a host, in seconds.
-        open_files_limit: The soft limit of open files for modules. 0 keeps that of the node.
+        open_files_limit: The soft limit on open files for modules. 0 keeps the node's limit.
         no_log: The default for tasks that do not set ``no_log``.
         verbosity: The number of ``-v`` options.
         trace: Publish each call of a module, and the start of handlers at the end of a section.
-        pending_handlers: The file with notified handlers that have not run, for the next run. None
-            saves nothing.
+        pending_handlers: The file that keeps notified handlers for the next run if they have not
+            run. With None, they are not saved.
         resume_handlers: Run the handlers in that file. False discards them.
         roles_path: Folders with roles, after the playbook's own.
         host_key_checking: Whether to check host keys, unless a variable says otherwise.
@@ -52,12 +52,12 @@ class RunOptions:
         fact_cache: Keeps facts for the next run.
         unknown_names: What happens if a pattern names an unknown host: "warning", "error" or
             "ignore".
-        private_role_vars: Hide the variables of roles from tasks outside of them. By default only
-            those of ``include_role`` are hidden. False hides none.
+        private_role_vars: Hide the variables of roles from tasks outside of them. By default, this
+            only applies to ``include_role``. False hides no variables.
         any_errors_fatal, strategy: Defaults for plays and tasks.
         allow_broken_conditionals: Accept conditions whose value is not a boolean.
         ansible_managed: The text of ``ansible_managed`` in templates. It can contain ``{file}``,
-            ``{host}``, ``{uid}`` and the time of the template's last change as in ``%Y-%m-%d``.
+            ``{host}``, ``{uid}`` and codes such as ``%Y`` for the template's modification time.
     """
 
     check: bool = False

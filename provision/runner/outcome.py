@@ -35,7 +35,7 @@ class Outcome:
         included: The tasks that an include adds.
         meta: The operation of a ``meta`` task that the strategy applies to the play.
         updates: The variables that the task sets on hosts.
-        delegate: The host that ran the task instead of its own.
+        delegate: The host that ran the task instead of the task's own host.
         duration: How long the task took, in seconds.
         on_node: How long its modules ran on nodes, in seconds.
     """
@@ -111,7 +111,7 @@ def add_lines(result: Result) -> None:
 
 
 def failure(error: BaseException) -> Result:
-    """Return the result of a task that an error ended."""
+    """Return the result of a task that failed with an error."""
     result: Result = {"changed": False, "failed": True, "msg": str(error)}
     if isinstance(error, ProvisionError):
         if error.at is not None:

@@ -53,7 +53,7 @@ def run(
     """Run playbooks one after another.
 
     Parameters:
-        sessions: Sessions to use and to leave open. By default the run opens and closes its own.
+        sessions: Sessions to use, which are left open. By default the run opens and closes its own.
         subscribers: Functions that are called with every event, one event at a time, from the
             threads of the run.
 
@@ -63,8 +63,8 @@ def run(
         although a pattern or ``--limit`` names some, and 99 if the user aborted the run.
 
     Raises:
-        PlaybookError, InventoryError: Something cannot run as it is written. If that can be known
-            beforehand, the error is raised before any host is changed.
+        PlaybookError, InventoryError: A playbook or the inventory is invalid. Where possible, the
+            error is raised before any host is changed.
     """
     started = time.monotonic()
     opens_sessions = sessions is None
@@ -82,7 +82,7 @@ def run(
         if state.start_at is not None:
             raise UsageError(
                 f"no task is named '{state.start_at}'",
-                hint="--start-at-task takes a task's name as written, or a pattern of it",
+                hint="--start-at-task takes a task's name as written, or a wildcard pattern",
             )
     except KeyboardInterrupt:
         aborted = True
@@ -127,8 +127,8 @@ def _run_play(run: RunState, play: Play) -> bool:
         return True
     run.no_play_had_hosts = False
     # Hosts that failed in earlier plays keep their places in the batches, as in Ansible.
-    first, *others = batches(hosts, play.serial)
-    run.publish(PlayStarted(name=play.name, hosts=run.available(first), location=play.at))
+    first_batch, *other_batches = batches(hosts, play.serial)
+    run.publish(PlayStarted(name=play.name, hosts=run.available(first_batch), location=play.at))
     state = PlayState(run, play, hosts)
     state.vars_files.of(hosts[0])  # a file with an error ends the run even if no task needs it
     if run.start_at is not None:
@@ -137,11 +137,11 @@ def _run_play(run: RunState, play: Play) -> bool:
             return True
         run.start_at = None
     strategy = _STRATEGIES[play.strategy or run.options.strategy]
-    for batch in (first, *others):
+    for batch in (first_batch, *other_batches):
         available = run.available(batch)
         if not available:
             continue
-        if batch is not first:
+        if batch is not first_batch:
             run.publish(PlayStarted(name=play.name, hosts=available, location=play.at))
         state.begin_batch(available, len(batch))
         strategy(state).run_batch()
@@ -166,9 +166,9 @@ def _report_pending_handlers(run: RunState, playbooks: Sequence[Playbook]) -> No
     for (play, host), names in pending.names().items():
         if play in plays and host in run.recap:
             hosts.setdefault(tuple(names), []).append(host)
-    for handlers, affected in hosts.items():
+    for handlers, affected_hosts in hosts.items():
         run.warn(
-            f"notified, but not run: {', '.join(handlers)} [{', '.join(affected)}]\n"
+            f"notified, but not run: {', '.join(handlers)} [{', '.join(affected_hosts)}]\n"
             "the next run of the playbook runs them; --no-resume-handlers discards them"
         )
 

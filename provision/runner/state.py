@@ -87,7 +87,7 @@ class RunState:
         self._host_magic: dict[str, dict[str, Any]] = {}
         self._inventory_variables: dict[str, Mapping[str, Any]] = {}
         self._subscribers = tuple(subscribers)
-        self._publishing = threading.RLock()
+        self._publish_lock = threading.RLock()
         self._used_sessions: set[Session] = set()
         self._warnings: set[tuple[str, Location | None]] = set()
         self.refresh_groups()
@@ -96,13 +96,13 @@ class RunState:
 
     def publish(self, event: Event) -> None:
         """Pass an event to every subscriber, one event at a time."""
-        with self._publishing:
+        with self._publish_lock:
             for subscriber in self._subscribers:
                 subscriber(event)
 
     def warn(self, message: str, at: Location | None = None, *, deprecation: bool = False) -> None:
         """Publish a warning, but only once if several hosts cause it."""
-        with self._publishing:
+        with self._publish_lock:
             if (message, at) not in self._warnings:
                 self._warnings.add((message, at))
                 self.publish(Warned(message=message, location=at, deprecation=deprecation))
@@ -126,7 +126,7 @@ class RunState:
         return self.recap.get(host) or self.recap.setdefault(host, Tally())
 
     def keep_stats(self, hosts: Iterable[str], stats: Mapping[str, Any], aggregate: bool) -> None:
-        """Set custom stats, or add to those that exist if the types allow it."""
+        """Set custom stats. With ``aggregate``, add to existing values if the types allow it."""
         with self.lock:
             for host in hosts:
                 values = self.custom_stats.setdefault(host, {})
@@ -137,9 +137,9 @@ class RunState:
 
     def available(self, hosts: Iterable[str]) -> list[str]:
         """Return the hosts that have not failed, are reachable, and match ``--limit``."""
-        lost = self.failed | self.unreachable
+        lost_hosts = self.failed | self.unreachable
         limited = self.limited
-        return [h for h in hosts if h not in lost and (limited is None or h in limited)]
+        return [h for h in hosts if h not in lost_hosts and (limited is None or h in limited)]
 
     def is_implicit(self, host: str) -> bool:
         """Return whether a host is not listed in the inventory, as is usual for localhost."""
@@ -193,7 +193,7 @@ class RunState:
         return variables
 
     def host_magic(self, host: str) -> Mapping[str, Any]:
-        """Return ``inventory_hostname``, ``group_names`` and where the inventory names a host."""
+        """Return ``inventory_hostname``, ``group_names`` and the inventory's path for a host."""
         variables = self._host_magic.get(host)
         if variables is None:
             entry = self.inventory.hosts.get(host)
@@ -230,7 +230,7 @@ class RunState:
 
 
 class _HostLayers(Layers):
-    """A host's variables. The list of names omits ``hostvars``, which contains itself."""
+    """A host's variables. Iteration omits ``hostvars``, which would otherwise contain itself."""
 
     __slots__ = ()
 
@@ -244,5 +244,5 @@ def _aggregate(stats: Mapping[str, Any], name: str, value: Any) -> Any:
     old = stats[name]
     if isinstance(old, Mapping) and isinstance(value, Mapping):
         return combine(old, value, recursive=True)
-    same = any(isinstance(old, k) and isinstance(value, k) for k in (int, float, str, list))
-    return old + value if same else old
+    same_type = any(isinstance(old, k) and isinstance(value, k) for k in (int, float, str, list))
+    return old + value if same_type else old

@@ -1,4 +1,4 @@
-"""Rendering of values, conditions and files, as ansible-core 2.19 does it."""
+"""Render values, conditions and files in the same way as ansible-core 2.19."""
 
 from __future__ import annotations
 

@@ -80,10 +80,10 @@ def _refuse_untrusted(text: str, at: Location | None) -> None:
     if is_trusted(text):
         return
     line = " ".join(text.split())
-    shown = line if len(line) <= 80 else f"{line[:77]}..."
+    excerpt = line if len(line) <= 80 else f"{line[:77]}..."
     raise TemplateError(
-        f"refused to evaluate the untrusted template or expression '{shown}': it comes from a node "
-        "or was computed instead of written in a file",
+        f"refused to evaluate the untrusted template or expression '{excerpt}': it comes from a "
+        "node or was computed instead of written in a file",
         at=at,
         hint="write the expression itself, without braces around variables: x == 5, not "
         "{{ x }} == 5; for text such as 'yes' write x | bool",
@@ -110,8 +110,8 @@ def _follow(path: Sequence[str], scope: Scope) -> Any:
     return value
 
 
-# These functions cache by text, trusted or not. Only the functions above, which check the
-# trust, may call them.
+# These functions cache by text, trusted or not. Only the functions above, which check that the
+# text is trusted, may call them.
 
 
 @once(8192)
@@ -124,10 +124,10 @@ def _compile_value(text: str) -> ScopeTemplate:
 def _compile_expression(text: str) -> ScopeTemplate:
     environment = native_environment()
     parser = Parser(environment, text, state="variable")
-    parsed = parser.parse_expression()
+    expression = parser.parse_expression()
     if not parser.stream.eos:
         parser.fail(f"unexpected {parser.stream.current.value!r}", parser.stream.current.lineno)
-    tree = nodes.Template([nodes.Output([parsed], lineno=1)], lineno=1)
+    tree = nodes.Template([nodes.Output([expression], lineno=1)], lineno=1)
     tree.set_environment(environment)
     return _template(environment, _Embedded(environment).visit(tree))
 

@@ -82,8 +82,8 @@ def hash_password(
         ("6", hashlib.sha512, 64) if kind == "sha512" else ("5", hashlib.sha256, 32)
     )
     raw = _digest(password.encode(), salt.encode(), count, digest, size)
-    written = "" if count == 5000 else f"rounds={count}$"  # 5000 is the default of crypt
-    return f"${name}${written}{salt}${_encode(raw, size)}"
+    rounds_field = "" if count == 5000 else f"rounds={count}$"  # 5000 is the default of crypt
+    return f"${name}${rounds_field}{salt}${_encode(raw, size)}"
 
 
 def salt_length(kind: str) -> int:
@@ -127,8 +127,8 @@ def _md5(key: bytes, salt: bytes) -> str:
     for number in range(1000):
         raw = hashlib.md5(_round(number, raw, key, salt)).digest()
     triples = [[n, n + 6, n + 12] for n in range(4)] + [[4, 10, 5]]
-    out = "".join(_encode_triple([raw[place] for place in triple], 4) for triple in triples)
-    return out + _encode_triple([0, 0, raw[11]], 2)
+    encoded = "".join(_encode_triple([raw[place] for place in triple], 4) for triple in triples)
+    return encoded + _encode_triple([0, 0, raw[11]], 2)
 
 
 def _round(number: int, raw: bytes, key: bytes, salt: bytes) -> bytes:
@@ -139,18 +139,18 @@ def _round(number: int, raw: bytes, key: bytes, salt: bytes) -> bytes:
 
 def _digest(key: bytes, salt: bytes, rounds: int, digest: Callable[..., Any], size: int) -> bytes:
     length = len(key)
-    other = digest(key + salt + key).digest()
-    first = digest(key + salt + _repeat(other, length))
+    alternate_digest = digest(key + salt + key).digest()
+    first = digest(key + salt + _repeat(alternate_digest, length))
     bits = length
     while bits:
-        first.update(other if bits & 1 else key)
+        first.update(alternate_digest if bits & 1 else key)
         bits >>= 1
     start = first.digest()
     p = _repeat(digest(key * length).digest(), length)
     s = _repeat(digest(salt * (16 + start[0])).digest(), len(salt))
     # The text around the previous digest repeats every 42 rounds.
-    around = [_round(number, b"", p, s) for number in range(42)]
-    cycle = [(text, b"") if number & 1 else (b"", text) for number, text in enumerate(around)]
+    round_inputs = [_round(number, b"", p, s) for number in range(42)]
+    cycle = [(text, b"") if number & 1 else (b"", text) for number, text in enumerate(round_inputs)]
     raw: bytes = start
     for start_round in range(0, rounds, 42):
         for before, after in cycle[: rounds - start_round]:
@@ -170,8 +170,8 @@ def _encode(raw: bytes, size: int) -> str:
     else:
         triples = [_rotated(n, n + 10, n + 20, -n) for n in range(10)]
         last, width = [-1, 31, 30], 3
-    out = "".join(_encode_triple([raw[i] for i in triple], 4) for triple in triples)
-    return out + _encode_triple([raw[i] if i > 0 else 0 for i in last], width)
+    encoded = "".join(_encode_triple([raw[i] for i in triple], 4) for triple in triples)
+    return encoded + _encode_triple([raw[i] if i > 0 else 0 for i in last], width)
 
 
 def _rotated(a: int, b: int, c: int, turns: int) -> list[int]:

@@ -54,18 +54,18 @@ _STR_METHODS = frozenset(name for name in dir(str) if not name.startswith("_"))
 class Locals(Mapping[str, Any]):
     """A template's own variables on top of those of its caller."""
 
-    def __init__(self, own: Mapping[str, Any], above: Locals | Scope | None) -> None:
+    def __init__(self, own: Mapping[str, Any], parent: Locals | Scope | None) -> None:
         self._own = own
-        self._above = above
+        self._parent = parent
 
     @property
     def scope(self) -> Scope | None:
-        return self._above if isinstance(self._above, Scope | None) else self._above.scope
+        return self._parent if isinstance(self._parent, Scope | None) else self._parent.scope
 
     def lookup(self, key: str) -> Any:
         if key in self._own:
             return self._own[key]
-        return missing if self._above is None else self._above.lookup(key)
+        return missing if self._parent is None else self._parent.lookup(key)
 
     def __getitem__(self, key: str) -> Any:
         value = self.lookup(key)
@@ -74,7 +74,7 @@ class Locals(Mapping[str, Any]):
         return value
 
     def __iter__(self) -> Iterator[str]:
-        return iter({**dict.fromkeys(self._own), **dict.fromkeys(self._above or ())})
+        return iter({**dict.fromkeys(self._own), **dict.fromkeys(self._parent or ())})
 
     def __len__(self) -> int:
         return len(list(iter(self)))
@@ -112,10 +112,10 @@ def _context(
     variables: Any,
     own: Mapping[str, Any] | None,
 ) -> ScopeContext:
-    above = variables if isinstance(variables, Scope | Locals) else Locals(variables or {}, None)
+    parent = variables if isinstance(variables, Scope | Locals) else Locals(variables or {}, None)
     if own:
-        above = Locals({k: v for k, v in own.items() if v is not missing}, above)
-    return ScopeContext(environment, above, name, blocks)  # type: ignore[arg-type]
+        parent = Locals({k: v for k, v in own.items() if v is not missing}, parent)
+    return ScopeContext(environment, parent, name, blocks)  # type: ignore[arg-type]
 
 
 class ScopeTemplate(Template):
@@ -141,7 +141,7 @@ class ScopeTemplate(Template):
         return TemplateModule(self, context, parts)
 
     def evaluate(self, scope: Scope) -> Any:
-        """Return the template's value or text. Raises what Jinja raises."""
+        """Return the template's value or text. Jinja's errors are passed on."""
         parts = list(self.root_render_func(self.new_context(scope)))
         return self.environment.concat(parts)
 
@@ -208,15 +208,15 @@ class _NativeGenerator(NativeCodeGenerator):
 
 
 def _native_concat(parts: Iterable[Any]) -> Any:
-    listed = [part for part in parts if part is not None]
-    if len(listed) > 1:
-        listed = [part for part in listed if part is not OMIT]
-    if not listed:
+    values = [part for part in parts if part is not None]
+    if len(values) > 1:
+        values = [part for part in values if part is not OMIT]
+    if not values:
         return None
     return (
-        _independent_value(listed[0])
-        if len(listed) == 1
-        else "".join([str(_in_text(part)) for part in listed])
+        _independent_value(values[0])
+        if len(values) == 1
+        else "".join([str(_in_text(part)) for part in values])
     )
 
 
@@ -238,7 +238,7 @@ class NativeEnvironment(_ScopeEnvironment):
     def verbatim(self, source: str) -> str:
         """Escape the backslashes in a template's string literals.
 
-        In values ``\\1`` is a backslash and a one, as in YAML. Files do have escape sequences.
+        In values, ``\\1`` is a backslash and a digit, as in YAML. In files, it is an escape.
         """
         if "\\" not in source:
             return source
@@ -253,7 +253,7 @@ class TextEnvironment(_ScopeEnvironment):
 
 
 def _require_defined(value: Any) -> Any:
-    """Return a value. Raise the error of an undefined one here, where its line is known."""
+    """Return a value. If it is undefined, raise its error here, where the line is known."""
     if isinstance(value, Undefined):
         value.use()
     return value
@@ -330,8 +330,8 @@ class _Functions(dict[str, Callable[..., Any]]):
     def get(self, name: str, default: Any = None) -> Any:
         name = name.removeprefix("ansible.legacy.")
         function = PLUGINS.local(self._kind).get(name)
-        if function is None and (own := super().get(name)) is not None:
-            return own
+        if function is None and (builtin := super().get(name)) is not None:
+            return builtin
         function = function or PLUGINS.installed(self._kind, name)
         return _keep_undefined(function) if function else default
 

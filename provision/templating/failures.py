@@ -40,11 +40,11 @@ def describe(
     if isinstance(error, TemplateSyntaxError):
         return _syntax(error, source, at, environment)
     if isinstance(error, TemplateNotFound):
-        looked = ", ".join(str(folder) for folder in scope.search)
+        folders = ", ".join(str(folder) for folder in scope.search)
         return TemplateError(
             f"the template '{error.name}' does not exist",
             at=at,
-            hint=f"create it, or correct its name; searched {looked}" if looked else None,
+            hint=f"create it, or correct its name; searched {folders}" if folders else None,
         )
     if isinstance(error, ProvisionError):
         return TemplateError(error.message, at=at or error.at, hint=error.hint)
@@ -110,10 +110,12 @@ def type_name(value: Any) -> str:
 
 
 def _keys(owner: str, keys: Iterable[str]) -> str:
-    listed = sorted(keys)
-    more = f" and {len(listed) - _SHOWN_KEYS} more" if len(listed) > _SHOWN_KEYS else ""
+    sorted_keys = sorted(keys)
+    more = f" and {len(sorted_keys) - _SHOWN_KEYS} more" if len(sorted_keys) > _SHOWN_KEYS else ""
     return (
-        f"{owner} has: {', '.join(listed[:_SHOWN_KEYS])}{more}" if listed else f"{owner} is empty"
+        f"{owner} has: {', '.join(sorted_keys[:_SHOWN_KEYS])}{more}"
+        if sorted_keys
+        else f"{owner} is empty"
     )
 
 
@@ -152,13 +154,13 @@ def _syntax(
     error: TemplateSyntaxError, source: str, at: Location | None, environment: Environment
 ) -> TemplateError:
     message = error.message or "it is malformed"
-    unknown = re.search(_UNKNOWN, message)
-    if unknown:
-        functions = environment.filters if unknown["kind"] == "filter" else environment.tests
+    match = re.search(_UNKNOWN, message)
+    if match:
+        functions = environment.filters if match["kind"] == "filter" else environment.tests
         return TemplateError(
-            f"No {unknown['kind']} named '{unknown['name']}'",
+            f"No {match['kind']} named '{match['name']}'",
             at=at,
-            hint=how_to_get(unknown["name"]) or did_you_mean(unknown["name"], functions),
+            hint=how_to_get(match["name"]) or did_you_mean(match["name"], functions),
         )
     kind = "template" if has_markers(source) else "expression"
     return TemplateError(f"Syntax error in {kind} {_quote_shortened(source)}: {message}", at=at)

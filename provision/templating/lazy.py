@@ -128,7 +128,9 @@ def finalize(value: Any, undefined: Callable[[Undefined], Any] = Undefined.use) 
     return _finalize(value, (), undefined)
 
 
-def _finalize(value: Any, above: tuple[int, ...], undefined: Callable[[Undefined], Any]) -> Any:
+def _finalize(
+    value: Any, ancestor_ids: tuple[int, ...], undefined: Callable[[Undefined], Any]
+) -> Any:
     if type(value) is str:
         return value
     if isinstance(value, str):
@@ -142,10 +144,10 @@ def _finalize(value: Any, above: tuple[int, ...], undefined: Callable[[Undefined
     if callable(value):
         raise TemplateError("the expression returns a function", hint="add () to call it")
     if isinstance(value, Mapping):
-        if id(value) in above:
+        if id(value) in ancestor_ids:
             return OMIT
-        within = (*above, id(value))
-        pairs = ((key, _finalize(value[key], within, undefined)) for key in list(value))
+        visited_ids = (*ancestor_ids, id(value))
+        pairs = ((key, _finalize(value[key], visited_ids, undefined)) for key in list(value))
         return {
             _finalize(key, (), undefined) if isinstance(key, str) else key: plain
             for key, plain in pairs
@@ -154,10 +156,12 @@ def _finalize(value: Any, above: tuple[int, ...], undefined: Callable[[Undefined
     if isinstance(value, bytes | bytearray | memoryview):
         return value
     if isinstance(value, Iterable):
-        if id(value) in above:
+        if id(value) in ancestor_ids:
             return OMIT
-        within = (*above, id(value))
+        visited_ids = (*ancestor_ids, id(value))
         return [
-            plain for item in value if (plain := _finalize(item, within, undefined)) is not OMIT
+            plain
+            for item in value
+            if (plain := _finalize(item, visited_ids, undefined)) is not OMIT
         ]
     return value

@@ -15,12 +15,10 @@ from provision.templating.once import once
 from provision.templating.values import has_markers, is_template
 
 Part = str | tuple[str, ...]
-"""Text, or the name of a variable and the attributes that follow it."""
+"""Literal text, or the name of a variable and the attributes that follow it."""
 
 _VARIABLE = re.compile(r"\{\{\s*([A-Za-z_]\w*)((?:\.[A-Za-z_]\w*)*)\s*\}\}")
-_NO_VARIABLES = frozenset(
-    {"true", "false", "none", "True", "False", "None", "not", "self", "super"}
-)
+_KEYWORDS = frozenset({"true", "false", "none", "True", "False", "None", "not", "self", "super"})
 _NO_NAMES: frozenset[str] = frozenset()
 _UNPREDICTABLE = frozenset({"vars", "lookup", "query", "q", "now", "undef"})
 _UNPREDICTABLE_FILTERS = frozenset({"random", "shuffle", "password_hash", "fileglob"})
@@ -40,7 +38,7 @@ def plain_parts(template: str) -> tuple[Part, ...] | None:
     split = _VARIABLE.split(template.removesuffix("\n"))
     parts: list[Part] = []
     for text, name, rest in zip(split[::3], [*split[1::3], ""], [*split[2::3], ""], strict=True):
-        if "{" in text or "\r" in text or name in _NO_VARIABLES:
+        if "{" in text or "\r" in text or name in _KEYWORDS:
             return None
         if text:
             parts.append(text)

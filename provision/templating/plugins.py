@@ -1,8 +1,8 @@
-"""Filters, tests and lookups of users and of installed collections.
+"""Filters, tests and lookups from the user's folders and from installed collections.
 
 Python files in ``filter_plugins``, ``test_plugins`` and ``lookup_plugins`` of playbooks, roles and
 ansible.cfg's folders are the user's own code. They run on this machine, like the lookup ``pipe``.
-Lookups of users and all plugins of collections need ansible-core, whose loader finds them.
+The user's lookups and all plugins from collections need ansible-core, whose loader finds them.
 
 https://docs.ansible.com/ansible/latest/dev_guide/developing_locally.html
 """
@@ -46,7 +46,7 @@ class Plugins:
         self._projects: list[Path] = []
         self._configured: Mapping[str, Sequence[Path]] = {}
         self._local: dict[str, dict[str, Function]] = {}
-        self._given_to_ansible = 0
+        self._registered_project_count = 0
 
     def add(self, project: Path) -> None:
         """Use the plugins in the folder of a playbook or role for all further templates."""
@@ -115,7 +115,7 @@ class Plugins:
         return any((folder / f"{name}.py").is_file() for folder in self.folders("lookup"))
 
     def folders(self, kind: str) -> list[Path]:
-        """Return the user's folders with a kind of plugin."""
+        """Return the user's folders for one kind of plugin."""
         plugin_folders = (project / f"{kind}_plugins" for project in self._projects)
         return [
             folder
@@ -127,14 +127,14 @@ class Plugins:
         """Return ansible-core's loader for a kind of plugin, or None if it is not installed."""
         with _lock:
             loaders = _ansible_loaders()
-            if loaders and self._given_to_ansible < len(self._projects):
-                self._given_to_ansible = len(self._projects)
+            if loaders and self._registered_project_count < len(self._projects):
+                self._registered_project_count = len(self._projects)
                 projects = [str(project) for project in self._projects]
                 collections: Any = import_module("ansible.utils.collection_loader")
                 collections.AnsibleCollectionConfig.playbook_paths = projects
                 for project in projects:
-                    for needed in _KINDS:
-                        getattr(loaders, f"{needed}_loader").add_directory(
+                    for plugin_kind in _KINDS:
+                        getattr(loaders, f"{plugin_kind}_loader").add_directory(
                             project, with_subdir=True
                         )
         return getattr(loaders, f"{kind}_loader", None)
@@ -212,12 +212,13 @@ def _module(kind: str, file: Path) -> ModuleType:
 
 def _adapt(kind: str, function: Function, convert: Function) -> Function:
     """Wrap a filter or test so that it receives converted arguments and returns plain data."""
-    # Jinja passes the context or the environment as the first argument to functions that ask for
-    # it.
-    own = 1 if hasattr(function, "jinja_pass_arg") else 0
+    # Jinja passes the context or the environment as the first argument if a function asks for it.
+    jinja_arg_count = 1 if hasattr(function, "jinja_pass_arg") else 0
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        result = without_marks(function(*args[:own], *convert(args[own:]), **convert(kwargs)))
+        result = without_marks(
+            function(*args[:jinja_arg_count], *convert(args[jinja_arg_count:]), **convert(kwargs))
+        )
         return bool(result) if kind == "test" else result
 
     call.__dict__.update(getattr(function, "__dict__", {}))
@@ -258,7 +259,7 @@ class _Markers:
     """Pass undefined values through a lookup as ansible-core's markers, which fail on use.
 
     ansible-core would fail on a returned marker even if the template never uses it, so markers
-    are taken out of the results before it sees them.
+    are removed from the results before ansible-core sees them.
     """
 
     def __init__(self) -> None:
@@ -364,7 +365,7 @@ def _mark_trusted(value: Any) -> Any:
 
 
 def without_marks(value: Any) -> Any:
-    """Return a value of ansible-core without its marks, such as the source of a text."""
+    """Return a value without ansible-core's marks, such as the origin of a string."""
     for kind in (str, int, float):
         if isinstance(value, kind):
             return value if isinstance(value, bool) else kind(value)

@@ -93,9 +93,9 @@ class Scope(Mapping[str, Any]):
         )
 
     def fresh(self) -> Scope:
-        """Return the same variables, not rendered yet, so that changes to them stay separate."""
-        above = self.parent and self.parent.fresh()
-        return Scope(self.templar, self._raw, above, self.search, self.at)
+        """Return a copy with nothing rendered yet, so that changes to its values stay separate."""
+        parent = self.parent and self.parent.fresh()
+        return Scope(self.templar, self._raw, parent, self.search, self.at)
 
     def __getitem__(self, key: str) -> Any:
         """Return the value of a variable as plain data.
@@ -165,7 +165,7 @@ class Scope(Mapping[str, Any]):
         """Return the names that a variable depends on, directly and indirectly.
 
         Returns:
-            None if they are unknown before rendering, because it uses ``vars`` or a lookup.
+            None if they are unknown before rendering, for example because of a lookup.
         """
         names = self._uses.get(key, _UNKNOWN)
         if names is _UNKNOWN:
@@ -174,17 +174,17 @@ class Scope(Mapping[str, Any]):
 
     def _trace(self, key: str) -> frozenset[str] | None:
         if key not in self._raw and self.parent is not None:
-            above = self.parent.uses(key)
-            if above is None or not any(name in self._raw for name in above):
-                return above
+            parent_names = self.parent.uses(key)
+            if parent_names is None or not any(name in self._raw for name in parent_names):
+                return parent_names
         all_names: set[str] = set()
         queue = [key]
         while queue:
-            direct = names_used(self._find(queue.pop()))
-            if direct is None:
+            direct_names = names_used(self._find(queue.pop()))
+            if direct_names is None:
                 return None
-            queue.extend(direct - all_names)
-            all_names |= direct
+            queue.extend(direct_names - all_names)
+            all_names |= direct_names
         return frozenset(all_names)
 
     def _home(self, key: str) -> Scope | None:

@@ -101,8 +101,8 @@ class Templar:
         if isinstance(value, str):
             if not is_template(value):
                 return value
-            where = location_of(value) or at or scope.at
-            return self.settle(self.evaluate(value, scope, at=where), scope, value, at=where)
+            location = location_of(value) or at or scope.at
+            return self.settle(self.evaluate(value, scope, at=location), scope, value, at=location)
         if isinstance(value, dict):
             pairs = ((key, self.render(item, scope, at=at)) for key, item in value.items())
             return {key: item for key, item in pairs if item is not OMIT}
@@ -137,7 +137,7 @@ class Templar:
     def preview(
         self, text: str, scope: Scope, *, at: Location | None = None
     ) -> tuple[Any, list[str]]:
-        """Evaluate an expression for people to read. Undefined parts become an explanation.
+        """Evaluate an expression for display. Replace each undefined part with an explanation.
 
         Returns:
             the value, and the explanations.
@@ -152,10 +152,10 @@ class Templar:
             try:
                 value.use()
             except Exception as error:  # noqa: BLE001 - it is described, or raised again
-                described = describe(error, text, scope, at, native_environment())
-            if not isinstance(described, UndefinedVariable):
-                raise described
-            explanations.append(f"error {len(explanations) + 1} - {described.message}")
+                failure = describe(error, text, scope, at, native_environment())
+            if not isinstance(failure, UndefinedVariable):
+                raise failure
+            explanations.append(f"error {len(explanations) + 1} - {failure.message}")
             return f"<< {explanations[-1]} >>"
 
         try:
@@ -243,7 +243,7 @@ class Templar:
     def _render_file(
         self, text: str, scope: Scope, name: str, environment_with: Callable[..., Environment]
     ) -> Any:
-        body, options, skipped = split_header(text, name)
+        body, options, header_lines = split_header(text, name)
         if not body:
             return ""
         environment = environment_with(options)
@@ -254,7 +254,7 @@ class Templar:
         except Exception as error:  # noqa: BLE001 - filters and lookups may raise anything
             file, line = line_of(error, name)
             line = getattr(error, "lineno", None) or line
-            at = Location(file or name, line + skipped if line and file == name else line)
+            at = Location(file or name, line + header_lines if line and file == name else line)
             raise describe(error, body, scope, at, environment) from None
 
     def _decrypted(self, text: VaultText, at: Location | None) -> str:
@@ -306,8 +306,8 @@ def _isolated(scope: Scope, text: str) -> Scope:
 
 def _with_newlines(text: str, value: str) -> str:
     """Restore the newlines at the end of a template, which Jinja removes."""
-    missing = _newlines(text) - _newlines(value)
-    return value + "\n" * missing if missing > 0 else value
+    missing_count = _newlines(text) - _newlines(value)
+    return value + "\n" * missing_count if missing_count > 0 else value
 
 
 def _newlines(text: str) -> int:

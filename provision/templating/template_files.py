@@ -148,12 +148,12 @@ def rendering(scope: Scope, folders: Sequence[Path]) -> Iterator[None]:
     Parameters:
         scope: the variables of the template, for lookups in macros that it imports.
     """
-    folders_before, scope_before = _folders.set(tuple(folders)), _scope.set(scope)
+    folders_token, scope_token = _folders.set(tuple(folders)), _scope.set(scope)
     try:
         yield
     finally:
-        _folders.reset(folders_before)
-        _scope.reset(scope_before)
+        _folders.reset(folders_token)
+        _scope.reset(scope_token)
 
 
 def current_scope() -> Scope | None:

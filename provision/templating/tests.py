@@ -89,7 +89,7 @@ def superset(a: Iterable[Any], b: Iterable[Any]) -> bool:
 
 
 def truthy(value: Any, convert_bool: bool = False) -> bool:
-    """Return whether a value is truthy; with ``convert_bool`` text such as "no" is not."""
+    """Return whether a value is truthy; with ``convert_bool``, text such as "no" is falsy."""
     means_no = convert_bool and isinstance(value, str) and value.strip().lower() in FALSE_WORDS
     return bool(value) and not means_no
 
@@ -221,7 +221,7 @@ _OWN_TESTS: dict[str, Callable[..., Any]] = {
     "timedout": timedout,
     "finished": finished,
     "started": started,
-    # Paths on the controller. With pathlib an empty text would mean the current folder.
+    # Paths on the controller. With pathlib, an empty string would mean the current folder.
     **dict.fromkeys(("file", "is_file"), os.path.isfile),
     **dict.fromkeys(("directory", "is_dir"), os.path.isdir),
     **dict.fromkeys(("link", "is_link"), os.path.islink),

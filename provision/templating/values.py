@@ -55,12 +55,12 @@ def unsafe(value: Any) -> Any:
             return value
         return LocatedStr(value, value.at, unsafe=True)
     if isinstance(value, dict):
-        changed = {
+        marked_items = {
             key: marked
             for key, item in value.items()
             if type(item) is not str and (marked := unsafe(item)) is not item
         }
-        return {**value, **changed} if changed else value
+        return {**value, **marked_items} if marked_items else value
     if isinstance(value, list | tuple):
         items = [item if type(item) is str else unsafe(item) for item in value]
         return value if all(new is old for new, old in zip(items, value, strict=True)) else items

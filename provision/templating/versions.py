@@ -30,7 +30,7 @@ def version(
     strict: bool | None = None,
     version_type: str | None = None,
 ) -> bool:
-    """Return whether the comparison of two versions with an operator is true.
+    """Compare two versions with an operator.
 
     Parameters:
         operator: one of == < <= > >= != or eq lt le gt ge ne.
@@ -71,14 +71,14 @@ class _Loose:
         return hash(tuple(self.parts))
 
     def __lt__(self, other: _Loose) -> bool:
-        for own, others in zip(self.parts, other.parts, strict=False):
-            if isinstance(own, int) != isinstance(others, int):
+        for part, other_part in zip(self.parts, other.parts, strict=False):
+            if isinstance(part, int) != isinstance(other_part, int):
                 raise TemplateError(
-                    f"{own} and {others} in these versions cannot be compared",
+                    f"{part} and {other_part} in these versions cannot be compared",
                     hint="try version_type='pep440' or 'semver'",
                 )
-            if own != others:
-                return own < others
+            if part != other_part:
+                return part < other_part
         return len(self.parts) < len(other.parts)
 
 
@@ -96,9 +96,11 @@ def _semantic(text: str) -> Any:
     match = re.fullmatch(_SEMVER, text)
     if not match:
         raise TemplateError(f"'{text}' is not a semantic version", hint="write it like 1.2.3-rc.1")
-    *numbers, pre = match.groups()
-    parts = [(0, int(p), "") if p.isdigit() else (1, 0, p) for p in (pre or "").split(".") if p]
-    return [int(number) for number in numbers], not pre, parts
+    *numbers, prerelease = match.groups()
+    parts = [
+        (0, int(p), "") if p.isdigit() else (1, 0, p) for p in (prerelease or "").split(".") if p
+    ]
+    return [int(number) for number in numbers], not prerelease, parts
 
 
 def _pep440(text: str) -> Any:

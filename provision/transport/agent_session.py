@@ -37,8 +37,8 @@ class _Pending:
 
     Parameters:
         timeout: seconds that its module may run, or None for no limit.
-        since: when the node could start it, by the monotonic clock. The node runs one request at a
-            time.
+        since: the earliest monotonic time at which the node could start the request. The node runs
+            one request at a time.
     """
 
     on_output: Callable[[str], None] | None
@@ -54,8 +54,8 @@ class AgentSession:
         facts: the facts in the agent's hello.
         inbox: the data that has arrived after the hello.
         where: ``user@address:port`` for messages.
-        hang_up: closes the underlying connection. Called when the other side does not answer,
-            because a new session must not use the same connection.
+        hang_up: closes the underlying connection. It is called when the node does not answer, so
+            that a new session does not reuse the connection.
     """
 
     def __init__(
@@ -73,13 +73,13 @@ class AgentSession:
         self._inbox = inbox
         self._where = where
         self._hang_up = hang_up
-        self._state = threading.Lock()
-        self._sending = threading.Lock()
+        self._state_lock = threading.Lock()
+        self._send_lock = threading.Lock()
         self._batching_thread: int | None = None
-        self._unsent: list[bytes] = []
+        self._unsent_frames: list[bytes] = []
         self._pending: dict[int, _Pending] = {}
-        self._last = 0
-        self._silences = 0
+        self._last_number = 0
+        self._silent_periods = 0
         self._broken: Unreachable | None = None
         threading.Thread(target=self._receive, name=f"session {where}", daemon=True).start()
 
@@ -98,12 +98,12 @@ class AgentSession:
     def submit(self, request: Request) -> Future[Reply]:
         future: Future[Reply] = Future()
         future.set_running_or_notify_cancel()
-        with self._state:
+        with self._state_lock:
             if self._broken is not None:
                 future.set_exception(self._broken)
                 return future
-            self._last += 1
-            number = self._last
+            self._last_number += 1
+            number = self._last_number
             self._pending[number] = _Pending(
                 request.on_output, future, request.timeout, time.monotonic()
             )
@@ -122,12 +122,12 @@ class AgentSession:
 
     @contextlib.contextmanager
     def together(self) -> Iterator[None]:
-        with self._sending:
+        with self._send_lock:
             self._batching_thread = threading.get_ident()
         try:
             yield
         finally:
-            with self._sending:
+            with self._send_lock:
                 self._batching_thread = None
             self._flush()
 
@@ -135,31 +135,31 @@ class AgentSession:
         self._break("the session was closed")
 
     def _send(self, head: bytes, blob: bytes) -> None:
-        """Send a request, or keep it for the next packet inside ``together``."""
-        with self._sending:
+        """Send a request, or queue it for the next packet if ``together`` is active."""
+        with self._send_lock:
             if len(blob) >= CHUNK_SIZE:
-                self._unsent.append(head)
+                self._unsent_frames.append(head)
                 self._send_packet()
                 for start in range(0, len(blob), CHUNK_SIZE):
                     self._channel.send(memoryview(blob)[start : start + CHUNK_SIZE])
-                    self._silences = 0  # the node accepts data
+                    self._silent_periods = 0  # the node accepts data
                 return
-            self._unsent.append(head + blob)
+            self._unsent_frames.append(head + blob)
             if (
                 self._batching_thread != threading.get_ident()
-                or len(self._unsent) >= REQUESTS_PER_PACKET
+                or len(self._unsent_frames) >= REQUESTS_PER_PACKET
             ):
                 self._send_packet()
 
     def _flush(self) -> None:
         try:
-            with self._sending:
+            with self._send_lock:
                 self._send_packet()
         except OSError as error:
             self._break(f"the connection broke: {error}")
 
     def _send_packet(self) -> None:
-        frames, self._unsent = self._unsent, []
+        frames, self._unsent_frames = self._unsent_frames, []
         if frames:
             self._channel.send(b"".join(frames))
 
@@ -198,7 +198,7 @@ class AgentSession:
             try:
                 if not self._inbox.fill(min(PING_AFTER_SECONDS, remaining)):
                     raise EOFError
-                self._silences = 0
+                self._silent_periods = 0
             except TimeoutError:
                 if remaining > PING_AFTER_SECONDS:
                     self._count_silence()
@@ -206,7 +206,7 @@ class AgentSession:
 
     def _time_left(self) -> float:
         """Return the seconds until the current request times out. Raises _TimeoutExceeded."""
-        with self._state:
+        with self._state_lock:
             current = next(iter(self._pending.values()), None)
         if current is None or current.timeout is None:
             return math.inf
@@ -216,24 +216,24 @@ class AgentSession:
         return remaining
 
     def _count_silence(self) -> None:
-        with self._state:
-            due = bool(self._pending)
-        self._silences = self._silences + 1 if due else 0
-        if self._silences >= MAX_SILENT_PERIODS:
+        with self._state_lock:
+            is_reply_due = bool(self._pending)
+        self._silent_periods = self._silent_periods + 1 if is_reply_due else 0
+        if self._silent_periods >= MAX_SILENT_PERIODS:
             raise TimeoutError
-        if self._silences == 1:
+        if self._silent_periods == 1:
             # Use another thread, because a node that accepts no data would block this one.
             threading.Thread(target=self._ping, daemon=True).start()
 
     def _ping(self) -> None:
         # If a sender is already waiting for the node, a ping would not help.
-        if self._sending.acquire(blocking=False):
+        if self._send_lock.acquire(blocking=False):
             try:
-                self._channel.send(protocol.encode({"ping": self._last}))
+                self._channel.send(protocol.encode({"ping": self._last_number}))
             except OSError as error:
                 self._break(f"the connection broke: {error}")
             finally:
-                self._sending.release()
+                self._send_lock.release()
 
     def _dispatch(self, message: dict[str, Any], blob: bytes) -> None:
         if "pong" in message:
@@ -243,7 +243,7 @@ class AgentSession:
             self._settle(number, reply_of(message, blob))
             return
         output = _field(message, "output", str)
-        with self._state:
+        with self._state_lock:
             pending = self._pending.get(number)
         if pending is None or pending.on_output is None:
             return
@@ -253,11 +253,11 @@ class AgentSession:
             self._settle(number, error)
 
     def _settle(self, number: int, outcome: Reply | Exception) -> None:
-        with self._state:
+        with self._state_lock:
             pending = self._pending.pop(number, None)
-            following = next(iter(self._pending.values()), None)
-            if pending is not None and following is not None:
-                following.since = max(following.since, time.monotonic())
+            next_pending = next(iter(self._pending.values()), None)
+            if pending is not None and next_pending is not None:
+                next_pending.since = max(next_pending.since, time.monotonic())
         if pending is None:
             return
         if isinstance(outcome, Reply):
@@ -271,7 +271,7 @@ class AgentSession:
         Parameters:
             hang_up: also close the underlying connection.
         """
-        with self._state:
+        with self._state_lock:
             if self._broken is None:
                 self._broken = Unreachable(
                     f"{self._where}: {problem}", hint=hint, host=self._target.name

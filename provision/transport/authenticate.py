@@ -21,19 +21,19 @@ def authenticate(transport: Transport, hop: Hop, host: str) -> None:
     """Try the hop's keys, then the keys in ssh-agent, then the password.
 
     Raises:
-        Unreachable: the server refused them all. The message lists them.
+        Unreachable: the server refused all of them. The message lists what was tried.
         TimeoutError: the server did not answer.
         paramiko.SSHException: the server closed the connection.
     """
     from paramiko import AuthenticationException, BadAuthenticationType
 
     tried: list[str] = []
-    accepted: list[str] = []
+    accepted_methods: list[str] = []
     for label, key in _keys(hop, tried):
         try:
-            further = transport.auth_publickey(hop.user, key)
+            further_methods = transport.auth_publickey(hop.user, key)
         except BadAuthenticationType as error:
-            accepted = error.allowed_types
+            accepted_methods = error.allowed_types
             break
         except AuthenticationException as error:
             _raise_if_timeout(error)
@@ -41,20 +41,20 @@ def authenticate(transport: Transport, hop: Hop, host: str) -> None:
                 raise _refused(hop, host, [*tried, label], ["fewer attempts"]) from error
             tried.append(label)
             continue
-        if not further:
+        if not further_methods:
             return
-        accepted = further
+        accepted_methods = further_methods
         break
     if hop.password is not None:
         try:
             if not transport.auth_password(hop.user, hop.password):
                 return
         except BadAuthenticationType as error:
-            accepted = error.allowed_types
+            accepted_methods = error.allowed_types
         except AuthenticationException as error:
             _raise_if_timeout(error)
         tried.append("the password")
-    raise _refused(hop, host, tried, accepted)
+    raise _refused(hop, host, tried, accepted_methods)
 
 
 def _raise_if_timeout(error: AuthenticationException) -> None:
@@ -64,16 +64,16 @@ def _raise_if_timeout(error: AuthenticationException) -> None:
 
 
 def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
-    locked = False
+    has_locked_key = False
     for path in hop.key_files:
         key, problem = _load(path, hop.password)
         if key is not None:
             yield str(path), key
         else:
             tried.append(f"{path} ({problem})")
-            locked = locked or problem in (PASSPHRASE_MISSING, PASSPHRASE_WRONG)
+            has_locked_key = has_locked_key or problem in (PASSPHRASE_MISSING, PASSPHRASE_WRONG)
     # ssh-agent may have an unlocked copy of a passphrase-protected key.
-    if hop.use_agent or locked:
+    if hop.use_agent or has_locked_key:
         from paramiko import Agent
 
         for agent_key in Agent().get_keys():
@@ -102,18 +102,18 @@ def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
     return None, PASSPHRASE_WRONG if password else PASSPHRASE_MISSING
 
 
-def _refused(hop: Hop, host: str, tried: list[str], accepted: list[str]) -> Unreachable:
+def _refused(hop: Hop, host: str, tried: list[str], accepted_methods: list[str]) -> Unreachable:
     offered = ", ".join(tried) if tried else "nothing: no key was found and no password given"
-    wants = f" The server accepts: {', '.join(accepted)}." if accepted else ""
+    suffix = f" The server accepts: {', '.join(accepted_methods)}." if accepted_methods else ""
     return Unreachable(
-        f"{hop.where}: permission denied. Tried {offered}.{wants}",
+        f"{hop.where}: permission denied. Tried {offered}.{suffix}",
         host=host,
-        hint=f"check the user name, {_let_in(hop)}, or set ansible_ssh_private_key_file; a key "
-        "with a passphrase goes into ssh-agent (ssh-add)",
+        hint=f"check the user name, {_authorize_key_hint(hop)}, or set "
+        "ansible_ssh_private_key_file; add a key with a passphrase to ssh-agent (ssh-add)",
     )
 
 
-def _let_in(hop: Hop) -> str:
+def _authorize_key_hint(hop: Hop) -> str:
     """Describe how to install the first key on the host."""
     authorized_keys = f"{hop.user}'s ~/.ssh/authorized_keys there"
     if not hop.key_files:

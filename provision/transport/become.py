@@ -42,7 +42,7 @@ _REFUSALS = (
     (
         r"incorrect password|Sorry, try again|Authentication failure|Authentication token",
         "the password is wrong",
-        "check ansible_become_password: sudo needs the login user's password, su become_user's",
+        "check ansible_become_password: use the login user's for sudo, and become_user's for su",
     ),
     (
         r"(?:sudo|su): (?:invalid|unrecognized) option|^usage: sudo|option requires an argument",
@@ -73,8 +73,8 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
     """Wrap a command so that it runs as ``become.user``.
 
     Raises:
-        UsageError: a method other than sudo and su, a user that would be read as an option, or
-            flags with an unclosed quote.
+        UsageError: the method is neither sudo nor su, the user name would be read as an option, or
+            the flags contain an unclosed quote.
     """
     if become.user.startswith("-"):
         raise UsageError(f"{become.user!r} cannot be a user name", hint="correct become_user")
@@ -97,15 +97,15 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
 
 
 def _flags(become: Become) -> list[str]:
-    sudo = become.method == "sudo"
+    is_sudo = become.method == "sudo"
     if become.flags is None:
-        return ["-H"] if sudo else []
+        return ["-H"] if is_sudo else []
     try:
         words = shlex.split(become.flags)
     except ValueError as error:
         raise UsageError(f"become_flags '{become.flags}' cannot be split: {error}") from None
     # Flags must not change how the password is passed.
-    return [word for word in words if not sudo or word not in ("-n", "-S")]
+    return [word for word in words if not is_sudo or word not in ("-n", "-S")]
 
 
 def refusal(text: str) -> tuple[str, str] | None:

@@ -18,23 +18,23 @@ def limited(seconds: float, close: Callable[[], object]) -> Iterator[threading.E
     Yields:
         An event that is set when the timeout expires.
     """
-    over = threading.Event()
+    timed_out = threading.Event()
 
     def end() -> None:
-        over.set()
+        timed_out.set()
         close()
 
     timer = threading.Timer(seconds, end)
     timer.daemon = True
     timer.start()
     try:
-        yield over
+        yield timed_out
     finally:
         timer.cancel()
 
 
 class Channel(Protocol):
-    """A program's stdin and its stdout with stderr mixed in."""
+    """A program's stdin and its combined stdout and stderr."""
 
     def recv(self, timeout: float) -> bytes:
         """Return some bytes, or ``b""`` at EOF. Raises TimeoutError if nothing arrives in time."""

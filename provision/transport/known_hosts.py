@@ -119,12 +119,12 @@ def preferred_types(keys: Sequence[KnownKey], available: Sequence[str]) -> list[
     key_types: list[str] = []
     for key in keys:
         key_types += _RSA_ALGORITHMS if key.kind == "ssh-rsa" else (key.kind,)
-    first = [kind for kind in dict.fromkeys(key_types) if kind in available]
-    return first + [kind for kind in available if kind not in first]
+    pinned_types = [kind for kind in dict.fromkeys(key_types) if kind in available]
+    return pinned_types + [kind for kind in available if kind not in pinned_types]
 
 
 def check_host_key(hop: Hop, shown: PKey, host: str) -> None:
-    """Raises Unreachable if the key is unknown, revoked, or differs from the pinned one."""
+    """Raise Unreachable if the key is unknown, is revoked, or differs from the pinned one."""
     if not hop.check_key:
         return
     keys, blob, kind = pinned_keys(hop), shown.asbytes(), shown.get_name()
@@ -132,21 +132,21 @@ def check_host_key(hop: Hop, shown: PKey, host: str) -> None:
         raise Unreachable(
             f"{hop.where}: the host key {fingerprint(blob)} has been revoked", host=host
         )
-    valid = [key for key in keys if not key.revoked]
-    if any(key.blob == blob for key in valid):
+    valid_keys = [key for key in keys if not key.revoked]
+    if any(key.blob == blob for key in valid_keys):
         return
     name, file = lookup_name(hop.name, hop.port), hop.known_hosts[0]
     line = f"{name} {kind} {base64.b64encode(blob).decode()}"
     pin = f"echo {shlex.quote(line)} >> {shlex.quote(str(file))}"
     look = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
-    if not valid:
+    if not valid_keys:
         raise Unreachable(
             f"{hop.where}: the host key is not known: {kind} {fingerprint(blob)} is not in {file}",
             host=host,
             hint=f"compare the fingerprint with the host's own ({look} there); if they agree, add "
             f"it with:\n  {pin}",
         )
-    old = valid[0]
+    old = valid_keys[0]
     raise Unreachable(
         f"{hop.where}: THE HOST KEY HAS CHANGED. {old.file}:{old.line} pins {old.kind} "
         f"{fingerprint(old.blob)}; the host now shows {kind} {fingerprint(blob)}. Either the "

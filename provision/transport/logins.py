@@ -22,16 +22,16 @@ class Server:
 
     def __init__(self) -> None:
         self.turns = threading.BoundedSemaphore(MAX_LOGINS_PER_SERVER)
-        self._since = 0.0
+        self._silent_at = 0.0
         self._reason: Unreachable | None = None
 
     def silent(self, reason: Unreachable) -> None:
         """Record that the server did not answer in time, so that waiting logins need not try."""
-        self._since, self._reason = time.monotonic(), reason
+        self._silent_at, self._reason = time.monotonic(), reason
 
     def refuse_if_silent(self, began: float, host: str) -> None:
-        """Raises Unreachable if another login has failed to reach the server since ``began``."""
-        if self._reason is not None and self._since >= began:
+        """Raise Unreachable if another login has failed to reach the server since ``began``."""
+        if self._reason is not None and self._silent_at >= began:
             raise Unreachable(self._reason.message, hint=self._reason.hint, host=host)
 
 

@@ -52,7 +52,7 @@ class OneShotSession:
         self._runner = runner
         self._become = become
         self._may_install = may_install
-        self._turn = threading.Lock()
+        self._call_lock = threading.Lock()
         self._broken_chains: set[int] = set()
         self._facts = self._exchange(b"")[0]
 
@@ -73,7 +73,7 @@ class OneShotSession:
         return future
 
     def call(self, request: Request) -> Reply:
-        with self._turn:
+        with self._call_lock:
             if request.chain in self._broken_chains:
                 return Reply({}, dropped=True)
             reply = self._call(replace(request, on_output=None))
@@ -127,7 +127,7 @@ class _Exchange:
         return next(self._outputs, b"")
 
     def send(self, data: bytes | memoryview) -> None:
-        """Start the program again with the agent's code, which it has asked for."""
+        """Start the program again with the agent's code, which the loader has requested."""
         self._outputs = self._run(bytes(data))
 
     def exit_status(self, timeout: float) -> int | None:
@@ -137,12 +137,12 @@ class _Exchange:
         pass
 
     def _run(self, code: bytes) -> Iterator[bytes]:
-        self._status, out, err = self._runner.run(
+        self._status, stdout, stderr = self._runner.run(
             self._command, self._password + code + self._frames
         )
         if code:
-            _, _, out = out.partition(_PAYLOAD_REQUEST)
-        yield out if MAGIC.encode() in out else out + err
+            _, _, stdout = stdout.partition(_PAYLOAD_REQUEST)
+        yield stdout if MAGIC.encode() in stdout else stdout + stderr
 
 
 def elevated_command(argv: list[str], become: Become | None) -> tuple[str, bytes]:
@@ -151,6 +151,6 @@ def elevated_command(argv: list[str], become: Become | None) -> tuple[str, bytes
         return shlex.join(argv), b""
     if become.password is None:
         return shlex.join(elevate(become, argv).argv), b""
-    end = secrets.token_hex(8)
-    elevated = elevate(become, ["/bin/sh", "-c", _SKIP_PASSWORD, end, *argv])
-    return shlex.join(elevated.argv), f"{become.password}\n{end}\n".encode()
+    marker = secrets.token_hex(8)
+    elevated = elevate(become, ["/bin/sh", "-c", _SKIP_PASSWORD, marker, *argv])
+    return shlex.join(elevated.argv), f"{become.password}\n{marker}\n".encode()

@@ -145,9 +145,9 @@ class SessionPool:
 
     @contextlib.contextmanager
     def changing_nothing(self) -> Iterator[None]:
-        """Open sessions while the body runs, but do not install the agent on nodes yet.
+        """Allow sessions to open during the ``with`` block, but delay installing the agent.
 
-        If the body raises an exception, sessions that need an installation fail.
+        If the block raises an exception, sessions that need an installation fail.
         """
         gate = self._gate = _Gate()
         try:
@@ -169,8 +169,8 @@ class SessionPool:
             from provision.transport.one_shot import elevated_command
 
             line, password = elevated_command(["/bin/sh", "-c", command], become)
-            rc, out, err = target.plugin.run(line, password)
-            return rc, out.decode("utf-8", "replace"), err.decode("utf-8", "replace")
+            rc, stdout, stderr = target.plugin.run(line, password)
+            return rc, stdout.decode("utf-8", "replace"), stderr.decode("utf-8", "replace")
         return run_raw(self._connection(target), target, command, become, timeout)
 
     def user(self, target: Target) -> str:

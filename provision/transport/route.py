@@ -28,13 +28,13 @@ class Hop:
 
     Parameters:
         name: its name in known_hosts, which is its address unless HostKeyAlias is set.
-        key_files: offered in order.
+        key_files: the private keys to offer, in order.
         use_agent: also offer the keys in ssh-agent.
         known_hosts: the files with pinned keys.
-        check_key: False only if the user asked for it.
-        attempts: how often to try to connect, with a pause of one second.
-        forward_agent: let it use ssh-agent. Only options of this run can enable it: a configuration
-            file for other programs must not expose keys to nodes.
+        check_key: whether to check the host key. Only the user can turn this off.
+        attempts: how many times to try to connect, with a pause of one second.
+        forward_agent: let the server use ssh-agent. Only options of this run can enable this,
+            because a configuration file for other programs must not expose keys to nodes.
         proxy_command: a command that connects to the server, instead of TCP.
     """
 
@@ -73,14 +73,14 @@ def route(target: Target) -> list[Hop]:
 def _route(target: Target) -> list[Hop]:
     config = _read_config(target)
     address = target.address or target.name
-    last = _hop(target, config, address, target.port, target.user)
-    if last.proxy_command is not None and not target.jump_hosts:
-        return [last]
+    target_hop = _hop(target, config, address, target.port, target.user)
+    if target_hop.proxy_command is not None and not target.jump_hosts:
+        return [target_hop]
     jumps = list(target.jump_hosts) or _proxy_jump(config, address)
     hops = [_jump(target, config, jump) for jump in jumps]
     if len(hops) > MAX_HOPS:
         raise UsageError(f"more than {MAX_HOPS} jump hosts")
-    return [*hops, dataclasses.replace(last, proxy_command=None)]
+    return [*hops, dataclasses.replace(target_hop, proxy_command=None)]
 
 
 def _jump(target: Target, config: HostOptions, text: str) -> Hop:
@@ -103,18 +103,19 @@ def _hop(target: Target, config: HostOptions, host: str, port: int | None, user:
     address = options.get("hostname", host)
     chosen_port = port or int(options.get("port", 22))
     own_keys = [Path(name).expanduser() for name in target.key_files]
-    configured = [Path(name).expanduser() for name in options.get("identityfile", [])]
-    usual = [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
-    only_these = options.get("identitiesonly", "no").lower() == "yes"
+    configured_keys = [Path(name).expanduser() for name in options.get("identityfile", [])]
+    default_keys = [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
+    identities_only = options.get("identitiesonly", "no").lower() == "yes"
     return Hop(
         address=address,
         port=chosen_port,
         user=user or options.get("user") or getpass.getuser(),
         name=options.get("hostkeyalias", address),
         key_files=tuple(
-            own_keys or [key for key in configured or usual if configured or key.exists()]
+            own_keys
+            or [key for key in configured_keys or default_keys if configured_keys or key.exists()]
         ),
-        use_agent=not own_keys and not only_these,
+        use_agent=not own_keys and not identities_only,
         known_hosts=_known_hosts(target, options.get("userknownhostsfile")),
         check_key=target.host_key_checking
         and options.get("stricthostkeychecking", "yes").lower() not in ("no", "off"),
@@ -163,15 +164,15 @@ def _lines(path: Path, depth: int) -> list[str]:
         text = path.read_text(encoding="utf-8", errors="replace")
     except OSError:
         return []
-    out: list[str] = []
+    lines: list[str] = []
     for line in text.splitlines():
         match = _INCLUDE.match(line)
         if not match or depth > MAX_HOPS:
-            out.append(line)
+            lines.append(line)
             continue
         for name in match[1].split():
             pattern = Path(name).expanduser()
             base = Path("/" if pattern.is_absolute() else "~/.ssh").expanduser()
             for included in sorted(base.glob(str(pattern).lstrip("/"))):
-                out += _lines(included, depth + 1)
-    return out
+                lines += _lines(included, depth + 1)
+    return lines

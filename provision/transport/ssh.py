@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from paramiko import Channel, Transport
 
 
-# These are the fastest with hardware support. Outdated ones (CBC, 3DES, MD5, SHA-1) are excluded.
+# These algorithms are the fastest with hardware support. CBC, 3DES, MD5 and SHA-1 are outdated.
 CIPHERS = (
     "aes128-gcm@openssh.com",
     "aes128-ctr",
@@ -91,7 +91,8 @@ class SshConnection:
         hops: the SSH servers on the way, if they are already known.
 
     Raises:
-        Unreachable: DNS, connection refused, timeout, wrong host key or permission denied.
+        Unreachable: the name cannot be resolved, the connection is refused or times out, the host
+            key is wrong, or the login is denied.
     """
 
     def __init__(self, target: Target, hops: Sequence[Hop] = ()) -> None:
@@ -172,13 +173,13 @@ class SshConnection:
             transport = _transport(hop, sock)
             _exchange_keys(transport, deadline, self._target.connect_timeout)
             known_hosts.check_host_key(hop, transport.get_remote_server_key(), self._target.name)
-            # The server answers, so a slow one gets the full time for the login.
+            # The server has answered, so allow the full timeout for authentication.
             transport.auth_timeout = self._target.connect_timeout
             authenticate(transport, hop, self._target.name)
             transport.set_keepalive(KEEPALIVE)
         except (SSHException, OSError, EOFError) as error:
             _discard(transport, sock)
-            raise self._broken(hop, error, deadline) from None
+            raise self._login_error(hop, error, deadline) from None
         except BaseException:
             _discard(transport, sock)
             raise
@@ -207,7 +208,7 @@ class SshConnection:
                 break
             except OSError as error:
                 if not attempts_left or deadline.left <= 1:
-                    raise _no_connection(hop, error, self._target) from None
+                    raise _connection_error(hop, error, self._target) from None
                 time.sleep(1)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -215,7 +216,7 @@ class SshConnection:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, DEAD_AFTER * 1000)
         return sock
 
-    def _broken(self, hop: Hop, error: Exception, deadline: Deadline) -> Unreachable:
+    def _login_error(self, hop: Hop, error: Exception, deadline: Deadline) -> Unreachable:
         text = str(error) or type(error).__name__
         if deadline.over or isinstance(error, TimeoutError):
             reason = f"no SSH session within {self._target.connect_timeout:g} s: {text}"
@@ -244,8 +245,8 @@ def _transport(hop: Hop, sock: Any) -> Transport:
     options = transport.get_security_options()
     options.ciphers = [name for name in CIPHERS if name in options.ciphers]
     options.digests = [name for name in MACS if name in options.digests]
-    first = [name for name in KEX_FIRST if name in options.kex]
-    options.kex = first + [name for name in options.kex if name not in first]
+    preferred_kex = [name for name in KEX_FIRST if name in options.kex]
+    options.kex = preferred_kex + [name for name in options.kex if name not in preferred_kex]
     options.key_types = known_hosts.preferred_types(
         known_hosts.pinned_keys(hop), list(options.key_types)
     )
@@ -256,7 +257,7 @@ def _exchange_keys(transport: Transport, deadline: Deadline, extra_time: float) 
     """Exchange keys with a server. Raises SSHException, OSError or EOFError.
 
     Parameters:
-        extra_time: seconds after the deadline for a server that is slow, but has answered.
+        extra_time: seconds to add to the deadline if the server is slow but has answered.
     """
     transport.banner_timeout = deadline.left
     transport.handshake_timeout = deadline.left + extra_time
@@ -293,7 +294,7 @@ def _proxy(command: str) -> socket.socket:
     return ours
 
 
-def _no_connection(hop: Hop, error: OSError, target: Target) -> Unreachable:
+def _connection_error(hop: Hop, error: OSError, target: Target) -> Unreachable:
     if isinstance(error, socket.gaierror):
         reason = f"cannot resolve '{hop.address}': {error.strerror}"
         hint = "check the spelling, or set ansible_host to an address"

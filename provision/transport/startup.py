@@ -17,7 +17,7 @@ from provision.transport.payload import payload
 from provision.transport.target import Become, Target
 
 START_TIMEOUT = 60.0
-"""Seconds for the node to start Python and install the agent."""
+"""Seconds to wait for the node to start Python and install the agent."""
 LOGIN_OUTPUT_LIMIT = 256 * 1024
 _STATUS_LINE = re.compile(re.escape(MAGIC.encode()) + rb" (\w+) ([^\n]*)\n")
 
@@ -84,7 +84,7 @@ class StartUp:
                 "the node may be overloaded, or its login shell may wait for input",
             ) from None
         except EOFError:
-            raise self._end_error() from None
+            raise self._exit_error() from None
         except protocol.FrameError as error:
             raise self._failed(f"the agent's first message is invalid: {error}") from None
         except OSError as error:
@@ -103,11 +103,11 @@ class StartUp:
                 self._may_install()
                 self._deadline = time.monotonic() + START_TIMEOUT
                 data = payload().zipped()
-                with limited(START_TIMEOUT, self._channel.close) as over:
+                with limited(START_TIMEOUT, self._channel.close) as timed_out:
                     try:
                         self._channel.send(len(data).to_bytes(8, "big") + data)
                     except OSError:
-                        if over.is_set():
+                        if timed_out.is_set():
                             raise TimeoutError from None
                         raise
             elif status == "old":
@@ -156,8 +156,8 @@ class StartUp:
             self._fill()
         return self._inbox.take(size)
 
-    def _end_error(self) -> Unreachable | TaskFailed:
-        """Find out from the output why the program ended without starting an agent."""
+    def _exit_error(self) -> Unreachable | TaskFailed:
+        """Return an error that explains why the program ended without starting an agent."""
         text = self._inbox.buffer.decode("utf-8", "replace").strip()
         status = self._channel.exit_status(2.0)
         python = self._target.python

@@ -87,11 +87,11 @@ class Target:
         name: the host's name in the inventory, for messages.
         connection: ``ssh``, ``local``, or the name of a connection plugin.
         address: host name or IP address. Default: the name.
-        port, user: None uses ssh_config, or else 22 and the current user.
-        key_files: private keys to offer, in order. If empty, those of ssh_config, ssh-agent and
-            ~/.ssh.
+        port, user: None uses ssh_config, or else port 22 and the current user.
+        key_files: private keys to offer, in order. If empty, the keys from ssh_config, ssh-agent
+            and ~/.ssh are used.
         known_hosts: a file with pinned host keys. None uses ssh_config or ~/.ssh/known_hosts.
-        host_key_checking: False only if the user asked for it.
+        host_key_checking: whether to check the host key. Only the user can turn this off.
         ssh_config: a configuration file to use instead of ~/.ssh/config.
         jump_hosts: ``[user@]host[:port]``, in order.
         ssh_options: lines that precede the configuration file.

@@ -127,7 +127,7 @@ class AgentNodes:
         targets: connection details of each node, by name.
         sessions: sessions to the nodes; the caller closes them.
         unreachable: nodes that are known to be unreachable.
-        more_sessions: opens further sessions, see NodeSessions; the caller closes them. With None,
+        more_sessions: opens more sessions (see NodeSessions), which the caller closes. With None,
             each request waits for the previous one.
     """
 
@@ -237,7 +237,7 @@ class AgentNodes:
 
 
 def _reason(message: str) -> str:
-    """Return why there was no HTTP response, given the message of module uri."""
+    """Return why there was no HTTP response, based on the message of the ``uri`` module."""
     reason = message.partition("Request failed: ")[2] or message
     return next((words for part, words in _REASONS.items() if part in reason), reason)
 

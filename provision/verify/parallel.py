@@ -56,8 +56,8 @@ class ParallelChecks:
         wait(self._running.values(), timeout)
 
     def _findings(self, check: Check) -> list[Finding]:
-        if check.slow and (missing := self._prepare()):
-            return missing
+        if check.slow and (blocking_findings := self._prepare()):
+            return blocking_findings
         return check.settle(self._view, max(0.0, self._deadline - time.monotonic()))
 
 

@@ -46,24 +46,24 @@ _CHECKS = pytest.StashKey[ParallelChecks]()
 
 @pytest.fixture(scope="module")
 def host(request: pytest.FixtureRequest) -> Any:
-    """testinfra's host, once for each node."""
+    """Return testinfra's host. A test that uses this fixture runs once per node."""
     return request.param
 
 
 @pytest.fixture(scope="session")
 def cluster(pytestconfig: pytest.Config) -> ClusterView:
-    """The declared nodes and access to them, for tests across nodes."""
+    """Return the declared nodes and access to them, for tests across nodes."""
     return pytestconfig.stash[_VIEW]
 
 
 @pytest.fixture(scope="session")
 def checks(pytestconfig: pytest.Config) -> ParallelChecks:
-    """The checks of the whole cluster, which are already running."""
+    """Return the checks of the whole cluster, which are already running."""
     return pytestconfig.stash[_CHECKS]
 
 
 class VerifyPlugin:
-    """A pytest plugin that runs the suite against one cluster. This module has its fixtures.
+    """A pytest plugin that runs the suite against one cluster. Its fixtures are in this module.
 
     Parameters:
         settle, prepare: see ParallelChecks.

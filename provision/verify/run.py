@@ -19,7 +19,7 @@ from provision.verify.results import CheckResult
 AREAS = ("machine", "docker", "consul", "swarm")
 
 SETTLE_TIMEOUT = 30.0
-"""Total seconds to wait for all checks to pass. Elections are not faults, and
+"""Total seconds to wait for all checks to pass. A leader election is not a fault, and
 autopilot reports a restarted server as healthy only after ten seconds."""
 
 

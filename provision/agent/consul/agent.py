@@ -19,7 +19,7 @@ from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed, ModuleTask
 
 _LOCAL_HOSTS = ("localhost", "127.0.0.1", "::1")
-# The part of a definition that says how to check: registered key -> key in the agent's file
+# Maps the keys that set a check's type from their names in the API to those in the agent's files.
 _CHECK_TYPE_KEYS = {"HTTP": "HTTP", "TCP": "TCP", "Args": "ScriptArgs"}
 _DURATION_KEYS = ("Interval", "Timeout", "TTL")
 
@@ -39,7 +39,7 @@ def find_check(consul: Consul, identity: str) -> Optional[Dict[str, Any]]:
 
 
 def register_service(consul: Consul, definition: Mapping[str, Any]) -> None:
-    """Create or replace a service. Its checks stay."""
+    """Create or replace a service, and keep its checks."""
     consul.put("/agent/service/register", definition)
 
 
@@ -51,7 +51,7 @@ def register_check(consul: Consul, definition: Mapping[str, Any]) -> None:
     """Create or replace a check.
 
     Raises:
-        ModuleFailed: Consul refused it. Scripts are disabled by default.
+        ModuleFailed: Consul refused the check. By default, it refuses script checks.
     """
     try:
         consul.put("/agent/check/register", definition)
@@ -73,7 +73,7 @@ def check_differs(consul: Consul, host: str, definition: Mapping[str, Any]) -> b
 
     Parameters:
         host: the agent's host, from the module's arguments.
-        definition: as for ``register_check``, with times in Go's notation.
+        definition: the same as for ``register_check``, with durations in Go's notation.
     """
     current = find_check(consul, definition["ID"])
     if current is None:
@@ -146,7 +146,7 @@ def check_definition(args: Mapping[str, Any], script: Optional[Any]) -> Dict[str
         raise ModuleFailed("a check needs one of http, tcp, ttl or a command")
     if periodic and not args["interval"]:
         raise ModuleFailed("interval is missing: set how often to check")
-    out = {
+    definition = {
         "HTTP": args["http"],
         "TCP": args["tcp"],
         "Args": script,
@@ -155,7 +155,7 @@ def check_definition(args: Mapping[str, Any], script: Optional[Any]) -> Dict[str
         "Timeout": duration("timeout", args["timeout"]),
         "Notes": args["notes"],
     }
-    return {key: value for key, value in out.items() if value is not None}
+    return {key: value for key, value in definition.items() if value is not None}
 
 
 def registration_result(
@@ -171,9 +171,9 @@ def registration_result(
         key: the key of the object in the result.
         operation: create, update or remove; None if nothing has changed.
     """
-    out: Dict[str, Any] = {"changed": operation is not None, key: after or {}}
+    result: Dict[str, Any] = {"changed": operation is not None, key: after or {}}
     if operation:
-        out["operation"] = operation
+        result["operation"] = operation
     if task.diff:
-        out["diff"] = {"before": before or {}, "after": after or {}} if operation else {}
-    return out
+        result["diff"] = {"before": before or {}, "after": after or {}} if operation else {}
+    return result

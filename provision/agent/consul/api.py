@@ -1,4 +1,4 @@
-"""A client of Consul's HTTP API.
+"""A client for Consul's HTTP API.
 
 Source: https://developer.hashicorp.com/consul/api-docs
 """
@@ -117,7 +117,7 @@ class Consul:
             ConsulError: Consul answered with an error.
             ModuleFailed: Consul cannot be reached, or did not answer within the timeout.
         """
-        from http.client import HTTPException, responses  # takes 16 ms, and only requests need it
+        from http.client import HTTPException, responses  # deferred: the import takes 16 ms
 
         headers = {"X-Consul-Token": self._token} if self._token else {}
         payload = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
@@ -188,7 +188,7 @@ ADDRESS = (
     Param("host", "The address of the agent's API, as seen from the node.", default="localhost"),
     Param("port", "Its port.", type="int", default=DEFAULT_PORT),
     Param(
-        "scheme", "https where the API is behind TLS.", default="http", choices=("http", "https")
+        "scheme", "Use https if the API requires TLS.", default="http", choices=("http", "https")
     ),
     Param("validate_certs", "Verify the agent's certificate.", type="bool", default=True),
     Param("ca_path", "CA certificates on the node.", type="path"),

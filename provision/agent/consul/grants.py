@@ -66,19 +66,21 @@ TEMPLATED_POLICIES = Param(
 
 
 def _links(value: List[Mapping[str, Any]]) -> List[Dict[str, str]]:
-    out = []
+    encoded_links = []
     for entry in value:
         if not entry["id"] and not entry["name"]:
             raise ModuleFailed("an entry of policies or roles has neither name nor id")
-        given = {"ID": entry["id"], "Name": entry["name"]}
-        out.append({key: text for key, text in given.items() if text})
-    return out
+        fields = {"ID": entry["id"], "Name": entry["name"]}
+        encoded_links.append({key: text for key, text in fields.items() if text})
+    return encoded_links
 
 
 def _same_links(current: Any, requested: List[Dict[str, str]]) -> bool:
     remaining = list(current or ())
-    for want in requested:
-        matching = [link for link in remaining if all(link.get(k) == v for k, v in want.items())]
+    for requested_link in requested:
+        matching = [
+            link for link in remaining if all(link.get(k) == v for k, v in requested_link.items())
+        ]
         if not matching:
             return False
         remaining.remove(matching[0])
@@ -120,7 +122,7 @@ def _without_none(**fields: Any) -> Dict[str, Any]:
 
 
 def _same_set(current: Any, requested: List[Dict[str, Any]]) -> bool:
-    def form(entries: Optional[List[Dict[str, Any]]]) -> List[str]:
+    def normalize(entries: Optional[List[Dict[str, Any]]]) -> List[str]:
         return sorted(
             repr(
                 sorted(
@@ -132,7 +134,7 @@ def _same_set(current: Any, requested: List[Dict[str, Any]]) -> bool:
             for entry in entries or ()
         )
 
-    return form(current) == form(requested)
+    return normalize(current) == normalize(requested)
 
 
 POLICIES = Field("policies", "Policies", _links, _same_links)

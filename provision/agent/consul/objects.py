@@ -27,7 +27,7 @@ class Field(NamedTuple):
         key: its name in Consul's object.
         encode: converts the parameter's value for Consul.
         same: compares Consul's value with the requested one.
-        once: only used when the object is created.
+        once: whether the setting is only sent when the object is created.
     """
 
     param: str
@@ -67,7 +67,7 @@ def find_acl(consul: Consul, path: str) -> Optional[Object]:
         acl_object: Optional[Object] = consul.find(path).data
         return acl_object
     except ConsulError as error:
-        # Consul reports a missing object and an unknown token with the same words.
+        # Consul reports a missing object and an unknown token with the same message.
         if error.status != 403 or "ACL not found" not in error.message:
             raise
         consul.get("/acl/token/self")
@@ -94,7 +94,7 @@ def converge(task: ModuleTask, kind: Kind) -> Dict[str, Any]:
         created = requested if task.check else consul.put(kind.path, requested).data
         _check_accepted(task, kind, created, requested)
         return _result(task, kind, "create", {}, created)
-    if not _differing(kind, current, requested):
+    if not _differing_params(kind, current, requested):
         return _result(task, kind, None, current, current)
     body = dict(current, **requested)
     after = body if task.check else consul.put(f"{kind.path}/{kind.identify(current)}", body).data
@@ -110,7 +110,9 @@ def _requested_fields(kind: Kind, args: Mapping[str, Any], new: bool) -> Object:
     }
 
 
-def _differing(kind: Kind, current: Mapping[str, Any], requested: Mapping[str, Any]) -> List[str]:
+def _differing_params(
+    kind: Kind, current: Mapping[str, Any], requested: Mapping[str, Any]
+) -> List[str]:
     return [
         field.param
         for field in kind.fields
@@ -121,7 +123,7 @@ def _differing(kind: Kind, current: Mapping[str, Any], requested: Mapping[str, A
 
 
 def _check_accepted(task: ModuleTask, kind: Kind, created: Object, requested: Object) -> None:
-    ignored = _differing(kind, created, requested)
+    ignored = _differing_params(kind, created, requested)
     if ignored:
         raise task.fail(
             f"Consul accepted the {kind.name} but not its {', '.join(ignored)}: this version of "
@@ -133,15 +135,15 @@ def _check_accepted(task: ModuleTask, kind: Kind, created: Object, requested: Ob
 def _result(
     task: ModuleTask, kind: Kind, operation: Optional[str], before: Object, after: Object
 ) -> Dict[str, Any]:
-    out: Dict[str, Any] = {"changed": operation is not None}
+    result: Dict[str, Any] = {"changed": operation is not None}
     if operation:
-        out["operation"] = operation
+        result["operation"] = operation
     if after:
-        out[kind.name] = after
+        result[kind.name] = after
     if task.diff:
-        shown = (before, after) if operation else ({}, {})
-        out["diff"] = {
+        versions = (before, after) if operation else ({}, {})
+        result["diff"] = {
             side: {key: value for key, value in version.items() if key not in kind.hidden}
-            for side, version in zip(("before", "after"), shown)
+            for side, version in zip(("before", "after"), versions)
         }
-    return out
+    return result

@@ -34,18 +34,18 @@ def require_support(engine: Engine, args: Mapping[str, Any], since: Mapping[str,
     """Refuse parameters that are given but that the Engine ignores.
 
     Parameters:
-        since: the first API version that has a parameter; ``mounts.subpath`` is the option
-            ``subpath`` of ``mounts``.
+        since: maps each parameter to the first API version that supports it.
+            ``mounts.subpath`` means the option ``subpath`` of ``mounts``.
 
     Raises:
         ModuleFailed: the Engine does not support a parameter.
     """
-    for path, first in since.items():
-        if engine.version < first and _is_given(args, path):
-            raise _unsupported(engine, path, f"API {_text(first)} or newer")
-    for path, last in _MAX_VERSIONS.items():
-        if engine.version > last and _is_given(args, path):
-            raise _unsupported(engine, path, f"API {_text(last)} or older")
+    for path, min_version in since.items():
+        if engine.version < min_version and _is_given(args, path):
+            raise _unsupported(engine, path, f"API {_text(min_version)} or newer")
+    for path, max_version in _MAX_VERSIONS.items():
+        if engine.version > max_version and _is_given(args, path):
+            raise _unsupported(engine, path, f"API {_text(max_version)} or older")
 
 
 def _is_given(args: Mapping[str, Any], path: str) -> bool:
@@ -56,12 +56,12 @@ def _is_given(args: Mapping[str, Any], path: str) -> bool:
     entries = value if isinstance(value, list) else [value or {}]
     # An entry may also be a name alone, such as a network's.
     options = [entry.get(option) for entry in entries if isinstance(entry, dict)]
-    return any(given not in (None, False) for given in options)
+    return any(option_value not in (None, False) for option_value in options)
 
 
-def _unsupported(engine: Engine, path: str, requested: str) -> ModuleFailed:
+def _unsupported(engine: Engine, path: str, required_api: str) -> ModuleFailed:
     return ModuleFailed(
-        f"{path} needs a Docker Engine with {requested}, and the Engine at {engine.host} has "
+        f"{path} needs a Docker Engine with {required_api}, and the Engine at {engine.host} has "
         f"API {_text(engine.version)}: remove the parameter, or change the Engine"
     )
 

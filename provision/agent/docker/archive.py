@@ -25,7 +25,7 @@ class ArchivedImage(NamedTuple):
     Parameters:
         id: the digest of its configuration. This is its ID on Engines without the containerd
             image store.
-        content: see ``content_of``.
+        content: its digest from ``content_of``.
     """
 
     id: str
@@ -34,7 +34,7 @@ class ArchivedImage(NamedTuple):
 
     @property
     def names(self) -> List[str]:
-        """Its tags, or its ID if it has none."""
+        """Return the image's tags, or its ID if it has none."""
         return self.tags or [self.id]
 
 
@@ -73,7 +73,7 @@ def contains_exactly(path: str, images: Mapping[str, str]) -> bool:
     """Return whether an archive exists and contains exactly these images.
 
     Parameters:
-        images: name (or ID) -> the image's content, see ``content_of``.
+        images: maps each image's name or ID to its digest from ``content_of``.
     """
     try:
         archived = images_in(path)
@@ -95,11 +95,11 @@ def save(engine: Engine, names: List[str], path: str) -> None:
     """
     query = urlencode([("names", name) for name in names])
     try:
-        with safe_path.pinned_name(path) as place, temporary_files.temporary(
-            os.path.dirname(place), ".tmp"
+        with safe_path.pinned_name(path) as pinned_path, temporary_files.temporary(
+            os.path.dirname(pinned_path), ".tmp"
         ) as (handle, temporary):
             with os.fdopen(handle, "wb") as file:
                 download(engine, f"/images/get?{query}", file)
-            os.replace(temporary, place)
+            os.replace(temporary, pinned_path)
     except OSError as error:
         raise ModuleFailed(f"cannot write {path} on the node: {error.strerror}") from None

@@ -24,10 +24,10 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
     """Build an image and give it a name.
 
     Parameters:
-        options: The parameter ``build`` of the module docker_image.
+        options: the parameter ``build`` of the module docker_image.
 
     Raises:
-        ModuleFailed: The folder cannot be read, or the build failed.
+        ModuleFailed: the folder cannot be read, or the build failed.
     """
     dockerfile = os.path.normpath(os.path.join(options["path"], options["dockerfile"]))
     dockerfile = os.path.relpath(dockerfile, options["path"])
@@ -58,7 +58,7 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
 
 
 def _write_context(file: Any, folder: str, dockerfile: str) -> None:
-    """Write an archive of the folder without what its ``.dockerignore`` excludes."""
+    """Write an archive of the folder without the paths that ``.dockerignore`` excludes."""
     patterns: List[Tuple[bool, Pattern[str]]] = []
     ignore_file = os.path.join(folder, ".dockerignore")
     if os.path.isfile(ignore_file):
@@ -75,9 +75,9 @@ def _write_context(file: Any, folder: str, dockerfile: str) -> None:
         for parent, folders, names in os.walk(folder):
             for name in sorted(folders + names):
                 path = os.path.join(parent, name)
-                inside = os.path.relpath(path, folder)
-                if not is_ignored(inside):
-                    archive.add(path, inside, recursive=False)
+                relative_path = os.path.relpath(path, folder)
+                if not is_ignored(relative_path):
+                    archive.add(path, relative_path, recursive=False)
 
 
 def _read_patterns(text: str) -> List[Tuple[bool, Pattern[str]]]:

@@ -74,7 +74,7 @@ Body = Callable[[ModuleTask, Engine], Dict[str, Any]]
 
 
 def with_engine(body: Body) -> Callable[[ModuleTask], Dict[str, Any]]:
-    """Make a module's ``run`` from a function of the task and its Engine."""
+    """Return a module's ``run`` function, which calls ``body`` with the task and its Engine."""
 
     def run(task: ModuleTask) -> Dict[str, Any]:
         engine = connect(task)
@@ -97,9 +97,9 @@ def connect(task: ModuleTask) -> Engine:
     env = dict(os.environ, **task.env)
     host = args["docker_host"] or env.get("DOCKER_HOST") or DEFAULT_HOST
     verify = _flag(args["validate_certs"], env.get("DOCKER_TLS_VERIFY"))
-    secured = verify or _flag(args["tls"], env.get("DOCKER_TLS"))
+    use_tls = verify or _flag(args["tls"], env.get("DOCKER_TLS"))
     tls: Optional[Tls] = None
-    if secured and not host.startswith("unix:"):
+    if use_tls and not host.startswith("unix:"):
         tls = Tls(
             verify,
             args["ca_path"] or _in_cert_path(env, "ca.pem"),
@@ -124,10 +124,10 @@ def timeout_of(task: ModuleTask) -> float:
         ) from None
 
 
-def _flag(given: Optional[bool], text: Optional[str]) -> bool:
-    if given is not None:
-        return given
-    return bool(text) and str(text).lower() not in FALSE_WORDS
+def _flag(argument: Optional[bool], env_value: Optional[str]) -> bool:
+    if argument is not None:
+        return argument
+    return bool(env_value) and str(env_value).lower() not in FALSE_WORDS
 
 
 def _in_cert_path(env: Mapping[str, str], name: str) -> Optional[str]:
@@ -135,19 +135,19 @@ def _in_cert_path(env: Mapping[str, str], name: str) -> Optional[str]:
     return os.path.join(folder, name) if folder else None
 
 
-def engine_filters(given: Optional[Mapping[str, Any]]) -> Optional[Dict[str, List[str]]]:
+def engine_filters(filters: Optional[Mapping[str, Any]]) -> Optional[Dict[str, List[str]]]:
     """Return the Engine's ``filters``, where every value is a list of strings, or None.
 
     Parameters:
-        given: name -> value or list of values, which can be booleans.
+        filters: maps each name to a value or a list of values. Values can be booleans.
     """
-    if not given:
+    if not filters:
         return None
-    out = {}
-    for key, value in given.items():
+    encoded_filters = {}
+    for key, value in filters.items():
         values = value if isinstance(value, list) else [value]
-        out[str(key)] = [_text(item) for item in values]
-    return out
+        encoded_filters[str(key)] = [_text(item) for item in values]
+    return encoded_filters
 
 
 def select_keys(items: Optional[Sequence[Mapping[str, Any]]], keys: Sequence[str]) -> List[Any]:

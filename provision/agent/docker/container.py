@@ -39,7 +39,7 @@ class Container:
         self._engine = engine
         self._path = f"/containers/{segment(task.args['name'])}"
         self._actions: List[str] = []
-        self._changed: Dict[str, Tuple[Any, Any]] = {}
+        self._changes: Dict[str, Tuple[Any, Any]] = {}
 
     def converge(self) -> Dict[str, Any]:
         """Bring the container to the requested state, and return the module's result."""
@@ -48,22 +48,22 @@ class Container:
         if self._args["state"] == "absent":
             if container:
                 self._remove(container)
-                self._changed["exists"] = (True, False)
+                self._changes["exists"] = (True, False)
             return self._result(None)
         require_support(self._engine, self._args, CONTAINER)
-        image = self._image(container)
+        image = self._ensure_image(container)
         if container and image and self._differs(container, image) and not self._update(container):
             self._remove(container)
             container = None
         if container is None:
             self._create()
         else:
-            self._networks(container)
-        return self._state(container)
+            self._converge_networks(container)
+        return self._converge_state(container)
 
-    def _image(self, container: Optional[Mapping[str, Any]]) -> Optional[Dict[str, Any]]:
-        name, when = self._args["image"], self._args["pull"]
-        when = {True: "always", False: "missing"}.get(when, when)
+    def _ensure_image(self, container: Optional[Mapping[str, Any]]) -> Optional[Dict[str, Any]]:
+        name, pull_policy = self._args["image"], self._args["pull"]
+        pull_policy = {True: "always", False: "missing"}.get(pull_policy, pull_policy)
         if not name:
             if container is None:
                 raise self._task.fail(
@@ -72,45 +72,47 @@ class Container:
             return {"Id": container["Image"]}
         image = find_image(self._engine, name)
         if is_id(name):
-            when = "never"
-        if when == "always" or (image is None and when == "missing"):
-            before = image and image["Id"]
+            pull_policy = "never"
+        if pull_policy == "always" or (image is None and pull_policy == "missing"):
+            previous_id = image and image["Id"]
             if self._task.check:
                 if image is None or self._args["pull_check_mode_behavior"] == "always":
-                    self._do(f"Pulled image {name}")
+                    self._record(f"Pulled image {name}")
                 return image
             pull(self._engine, name, platform=self._args["platform"])
             image = find_image(self._engine, name)
-            if image and image["Id"] != before:
-                self._do(f"Pulled image {name}")
+            if image and image["Id"] != previous_id:
+                self._record(f"Pulled image {name}")
         if image is None:
-            raise self._task.fail(f"there is no image {name} on this Engine, and pull is {when}")
+            raise self._task.fail(
+                f"there is no image {name} on this Engine, and pull is {pull_policy}"
+            )
         return image
 
     def _differs(self, container: Mapping[str, Any], image: Mapping[str, Any]) -> bool:
-        own = image
+        reference_image = image
         if self._args["image_comparison"] == "current-image":
-            own = self._engine.find(f"/images/{container['Image']}/json") or image
-        self._check_labels(own)
-        self._changed.update(differences(container, self._args, own))
+            reference_image = self._engine.find(f"/images/{container['Image']}/json") or image
+        self._check_labels(reference_image)
+        self._changes.update(differences(container, self._args, reference_image))
         self._compare_image(container, image)
         if self._args["recreate"]:
-            self._changed["recreate"] = (False, True)
-        if self._changed and not self._args["image"]:
-            # A container that is created again keeps its image.
+            self._changes["recreate"] = (False, True)
+        if self._changes and not self._args["image"]:
+            # A recreated container keeps its image.
             self._args["image"] = container["Config"]["Image"]
-        return bool(self._changed)
+        return bool(self._changes)
 
     def _compare_image(self, container: Mapping[str, Any], image: Mapping[str, Any]) -> None:
-        name, called = self._args["image"], container["Config"]["Image"]
+        name, current_name = self._args["image"], container["Config"]["Image"]
         if comparison(self._args, "image", False) == IGNORE:
             return
         if container["Image"] != image["Id"]:
-            self._changed["image"] = (container["Image"], image["Id"])
-        elif name and not is_id(name) and not is_id(called):
-            other = full_name(name) != full_name(called)
-            if other and self._args["image_name_mismatch"] == "recreate":
-                self._changed["image"] = (called, name)
+            self._changes["image"] = (container["Image"], image["Id"])
+        elif name and not is_id(name) and not is_id(current_name):
+            name_differs = full_name(name) != full_name(current_name)
+            if name_differs and self._args["image_name_mismatch"] == "recreate":
+                self._changes["image"] = (current_name, name)
 
     def _check_labels(self, image: Mapping[str, Any]) -> None:
         if self._args["image_label_mismatch"] != "fail":
@@ -125,23 +127,25 @@ class Container:
 
     def _update(self, container: Mapping[str, Any]) -> bool:
         """Update the container in place. Return False if it has to be recreated instead."""
-        request = live_body(self._args, self._changed)
+        request = live_body(self._args, self._changes)
         if request is None:
             return False
-        self._do(f"Updated container {self._args['name']}")
+        self._record(f"Updated container {self._args['name']}")
         if not self._task.check:
             self._engine.post(self._path + "/update", request)
         return True
 
     def _create(self) -> None:
-        self._do(f"Created container {self._args['name']}")
-        self._changed.setdefault("exists", (False, True))
+        self._record(f"Created container {self._args['name']}")
+        self._changes.setdefault("exists", (False, True))
         if self._task.check:
             return
         request = body(self._args)
         requested = self._args["networks"] or []
-        instead = self._args["networks_cli_compatible"] and not self._args["network_mode"]
-        if requested and instead:
+        replaces_default_network = (
+            self._args["networks_cli_compatible"] and not self._args["network_mode"]
+        )
+        if requested and replaces_default_network:
             first = requested[0]
             request["HostConfig"]["NetworkMode"] = first["name"]
             request["NetworkingConfig"] = {
@@ -153,7 +157,7 @@ class Container:
         for entry in requested:
             self._connect(entry)
 
-    def _networks(self, container: Mapping[str, Any]) -> None:
+    def _converge_networks(self, container: Mapping[str, Any]) -> None:
         connected = container["NetworkSettings"]["Networks"] or {}
         for entry in self._args["networks"] or ():
             if comparison(self._args, "networks", True) == IGNORE:
@@ -161,8 +165,8 @@ class Container:
             current = connected.get(entry["name"])
             if current is not None and endpoint_matches(current, entry):
                 continue
-            self._changed[f"networks.{entry['name']}"] = (current is not None, True)
-            self._do(f"Connected to network {entry['name']}")
+            self._changes[f"networks.{entry['name']}"] = (current is not None, True)
+            self._record(f"Connected to network {entry['name']}")
             if self._task.check:
                 continue
             if current is not None:
@@ -179,8 +183,8 @@ class Container:
     def _disconnect_others(self, connected: Mapping[str, Any]) -> None:
         requested = {entry["name"] for entry in self._args["networks"]}
         for name in sorted(set(connected) - requested):
-            self._changed[f"networks.{name}"] = (True, False)
-            self._do(f"Disconnected from network {name}")
+            self._changes[f"networks.{name}"] = (True, False)
+            self._record(f"Disconnected from network {name}")
             if not self._task.check:
                 path = f"/networks/{segment(connected[name]['NetworkID'])}/disconnect"
                 self._engine.post(path, {"Container": self._args["name"], "Force": True})
@@ -192,19 +196,19 @@ class Container:
         request = {"Container": self._args["name"], "EndpointConfig": endpoint_settings(entry)}
         self._engine.post(f"/networks/{segment(network['Id'])}/connect", request)
 
-    def _state(self, container: Optional[Mapping[str, Any]]) -> Dict[str, Any]:
+    def _converge_state(self, container: Optional[Mapping[str, Any]]) -> Dict[str, Any]:
         running = bool(container and container["State"]["Running"])
         requested = self._args["state"]
         if requested == "stopped" and running:
             self._stop()
         elif requested in ("started", "healthy"):
             if not running:
-                self._do(f"Started container {self._args['name']}")
-                self._changed.setdefault("running", (False, True))
+                self._record(f"Started container {self._args['name']}")
+                self._changes.setdefault("running", (False, True))
                 self._call("POST", "/start")
             elif self._args["restart"]:
-                self._do(f"Restarted container {self._args['name']}")
-                self._changed["restarted"] = (False, True)
+                self._record(f"Restarted container {self._args['name']}")
+                self._changes["restarted"] = (False, True)
                 self._call("POST", "/restart", {"t": self._args["stop_timeout"]})
             if not self._args["detach"] and not running and not self._task.check:
                 return self._wait()
@@ -217,8 +221,8 @@ class Container:
         requested = self._args["paused"]
         if requested is None or requested == paused:
             return
-        self._do(f"{'Paused' if requested else 'Unpaused'} container {self._args['name']}")
-        self._changed["paused"] = (paused, requested)
+        self._record(f"{'Paused' if requested else 'Unpaused'} container {self._args['name']}")
+        self._changes["paused"] = (paused, requested)
         self._call("POST", "/pause" if requested else "/unpause")
 
     def _wait(self) -> Dict[str, Any]:
@@ -254,18 +258,18 @@ class Container:
             if health == "healthy":
                 return
             if health is None or health == "unhealthy" or not state["Running"]:
-                last = ((state.get("Health") or {}).get("Log") or [{}])[-1].get("Output", "")
+                last_output = ((state.get("Health") or {}).get("Log") or [{}])[-1].get("Output", "")
                 raise self._task.fail(
                     f"container {self._args['name']} is {state['Status']}, "
-                    f"health: {health or 'no health check'}; {last.strip()}".rstrip("; ")
+                    f"health: {health or 'no health check'}; {last_output.strip()}".rstrip("; ")
                 )
             if time.monotonic() >= deadline:
                 raise self._task.fail(f"container {self._args['name']} did not become healthy")
             time.sleep(0.3)
 
     def _stop(self) -> None:
-        self._do(f"Stopped container {self._args['name']}")
-        self._changed.setdefault("running", (True, False))
+        self._record(f"Stopped container {self._args['name']}")
+        self._changes.setdefault("running", (True, False))
         if self._args["force_kill"]:
             self._call("POST", "/kill", {"signal": self._args["kill_signal"]})
         else:
@@ -274,7 +278,7 @@ class Container:
     def _remove(self, container: Mapping[str, Any]) -> None:
         if container["State"]["Running"] and not self._args["force_kill"]:
             self._call("POST", "/stop", {"t": self._args["stop_timeout"]})
-        self._do(f"Removed container {self._args['name']}")
+        self._record(f"Removed container {self._args['name']}")
         if not container["HostConfig"].get("AutoRemove") or not container["State"]["Running"]:
             self._call("DELETE", "", {"force": True, "v": not self._args["keep_volumes"]})
         self._wait_removed(container["Id"])
@@ -291,30 +295,30 @@ class Container:
         if not self._task.check:
             self._engine.request(method, self._path + path, query)
 
-    def _do(self, action: str) -> None:
+    def _record(self, action: str) -> None:
         self._actions.append(action)
 
     def _result(self, container: Optional[Dict[str, Any]]) -> Dict[str, Any]:
-        out: Dict[str, Any] = {
+        result: Dict[str, Any] = {
             "changed": bool(self._actions),
             "actions": self._actions,
             "container": container or {},
         }
         if self._task.diff:
-            out["diff"] = {
-                "before": {key: current for key, (current, _) in self._changed.items()},
-                "after": {key: requested for key, (_, requested) in self._changed.items()},
+            result["diff"] = {
+                "before": {key: current for key, (current, _) in self._changes.items()},
+                "after": {key: requested for key, (_, requested) in self._changes.items()},
             }
-        return out
+        return result
 
 
 def endpoint_settings(entry: Mapping[str, Any]) -> Dict[str, Any]:
     """Return an entry of ``networks`` in the Engine's format."""
     addresses = {"IPv4Address": entry["ipv4_address"], "IPv6Address": entry["ipv6_address"]}
     ipam = {key: value for key, value in addresses.items() if value}
-    out = {"Aliases": entry["aliases"] or [], "IPAMConfig": ipam or None}
-    out.update(Links=entry["links"] or None, MacAddress=entry["mac_address"])
-    return {key: value for key, value in out.items() if value is not None}
+    settings = {"Aliases": entry["aliases"] or [], "IPAMConfig": ipam or None}
+    settings.update(Links=entry["links"] or None, MacAddress=entry["mac_address"])
+    return {key: value for key, value in settings.items() if value is not None}
 
 
 def endpoint_matches(current: Mapping[str, Any], entry: Mapping[str, Any]) -> bool:
@@ -327,7 +331,7 @@ def endpoint_matches(current: Mapping[str, Any], entry: Mapping[str, Any]) -> bo
         and entry["mac_address"].lower() != current.get("MacAddress", "").lower()
     ):
         return False
-    fixed = current.get("IPAMConfig") or {}
-    return (not entry["ipv4_address"] or fixed.get("IPv4Address") == entry["ipv4_address"]) and (
-        not entry["ipv6_address"] or fixed.get("IPv6Address") == entry["ipv6_address"]
+    ipam = current.get("IPAMConfig") or {}
+    return (not entry["ipv4_address"] or ipam.get("IPv4Address") == entry["ipv4_address"]) and (
+        not entry["ipv6_address"] or ipam.get("IPv6Address") == entry["ipv6_address"]
     )

@@ -44,7 +44,7 @@ _HEALTHCHECK = Param(
         Param("retries", "How many failures make it unhealthy.", type="int"),
         Param(
             "test_cli_compatible",
-            "Without test, keep the image's health check. If false, this disables it.",
+            "If test is omitted, true keeps the image's health check and false disables it.",
             type="bool",
             default=False,
         ),
@@ -52,7 +52,7 @@ _HEALTHCHECK = Param(
 )
 _MOUNTS = Param(
     "mounts",
-    "Mounts. Others stay, unless comparisons sets strict.",
+    "Mounts to add. Other mounts are kept, unless comparisons sets strict.",
     type="list",
     elements="dict",
     options=(
@@ -103,7 +103,7 @@ _MOUNTS = Param(
 )
 _NETWORKS = Param(
     "networks",
-    "Networks to connect to. Others stay, unless comparisons sets strict.",
+    "Networks to connect to. Other networks are kept, unless comparisons sets strict.",
     type="list",
     elements="dict",
     options=(
@@ -154,7 +154,7 @@ _GENERAL_PARAMS = (
     Param("platform", "The image's platform, such as linux/amd64."),
     Param(
         "image_comparison",
-        "Which image's variables, labels and ports are not compared.",
+        "The image whose variables, labels and ports do not count as differences.",
         default="desired-image",
         choices=("desired-image", "current-image"),
     ),
@@ -177,9 +177,9 @@ _GENERAL_PARAMS = (
         "other lists and dicts may contain more.",
         type="dict",
     ),
-    Param("recreate", "Always create the container again.", type="bool", default=False),
+    Param("recreate", "Always recreate the container.", type="bool", default=False),
     Param("restart", "Restart it if it was running.", type="bool", default=False),
-    Param("paused", "Pause or continue its processes.", type="bool"),
+    Param("paused", "Pause or resume its processes.", type="bool"),
     Param(
         "detach",
         "If false, wait until the container ends. A status other than 0 is a failure.",
@@ -188,7 +188,12 @@ _GENERAL_PARAMS = (
     ),
     Param("cleanup", "Remove the container after detach=false.", type="bool", default=False),
     Param("output_logs", "Show the output of detach=false live.", type="bool", default=False),
-    Param("keep_volumes", "Keep its anonymous volumes with absent.", type="bool", default=True),
+    Param(
+        "keep_volumes",
+        "Keep its anonymous volumes when it is recreated or state is absent.",
+        type="bool",
+        default=True,
+    ),
     Param(
         "force_kill",
         "Kill the container instead of stopping it.",
@@ -243,7 +248,7 @@ _SETTINGS = (
     _texts("links", "container[:alias]."),
     Param(
         "restart_policy",
-        "When to start it again.",
+        "When to restart it.",
         choices=("no", "on-failure", "always", "unless-stopped"),
     ),
     Param("restart_retries", "How often on-failure restarts it.", type="int"),

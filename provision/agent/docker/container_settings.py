@@ -28,15 +28,15 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
         ModuleFailed: an option belongs to another type of mount, or a source is missing.
     """
     kind, target = entry["type"], entry["target"]
-    own = _OPTIONS_BY_MOUNT_TYPE.get(kind, ())
+    allowed_options = _OPTIONS_BY_MOUNT_TYPE.get(kind, ())
     for options in _OPTIONS_BY_MOUNT_TYPE.values():
         for option in options:
-            if entry[option] is not None and option not in own:
+            if entry[option] is not None and option not in allowed_options:
                 raise ModuleFailed(f"mounts: {target} is a {kind}, which has no {option}")
     if kind in ("bind", "image", "npipe", "cluster") and not entry["source"]:
         raise ModuleFailed(f"mounts: {target} is a {kind} and needs a source")
     driver = {"Name": entry["volume_driver"], "Options": _option_texts(entry["volume_options"])}
-    out = {
+    engine_mount = {
         "Type": kind,
         "Source": entry["source"],
         "Target": target,
@@ -68,7 +68,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
             ],
         },
     }
-    return reported_mount(out)
+    return reported_mount(engine_mount)
 
 
 def reported_mount(mount: Mapping[str, Any]) -> Dict[str, Any]:
@@ -90,8 +90,8 @@ def _octal(value: Any) -> Any:
         raise ModuleFailed(f"mounts.tmpfs_mode: '{value}' is not octal, such as 1777") from None
 
 
-def _option_texts(given: Any) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (given or {}).items()}
+def _option_texts(options: Any) -> Dict[str, str]:
+    return {str(key): str(value) for key, value in (options or {}).items()}
 
 
 class Setting(NamedTuple):
@@ -99,8 +99,8 @@ class Setting(NamedTuple):
 
     Parameters:
         param: the parameter.
-        path: (Config or HostConfig, ..., key) as inspected. Keys of Config are at the top of the
-            body.
+        path: its place in an inspection, starting with Config or HostConfig. In the request body,
+            the keys of Config are at the top level.
         encode: converts (the parameter's name, value) to the Engine's format.
         many: the value is a set or dict, and the container may have more entries unless
             comparisons says otherwise.
@@ -176,21 +176,25 @@ def _rates(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
 
 
 def _devices(param: str, value: List[str]) -> List[Dict[str, str]]:
-    out = []
+    devices = []
     for entry in value:
         parts = entry.split(":")
-        inside, permissions = parts[0], "rwm"
+        container_path, permissions = parts[0], "rwm"
         if len(parts) == 2 and not parts[1].startswith("/"):
             permissions = parts[1]
         elif len(parts) >= 2:
-            inside = parts[1]
+            container_path = parts[1]
             permissions = parts[2] if len(parts) == 3 else permissions
         if len(parts) > 3 or not set(permissions) <= set("rwm"):
             raise ModuleFailed(f"{param}: '{entry}' is not host path[:container path[:rwm]]")
-        out.append(
-            {"PathOnHost": parts[0], "PathInContainer": inside, "CgroupPermissions": permissions}
+        devices.append(
+            {
+                "PathOnHost": parts[0],
+                "PathInContainer": container_path,
+                "CgroupPermissions": permissions,
+            }
         )
-    return out
+    return devices
 
 
 def _requests(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
@@ -207,10 +211,12 @@ def _requests(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]
 
 
 def _decode_requests(value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
-    empty: Dict[str, Any] = {
+    defaults: Dict[str, Any] = {
         "Driver": "", "Count": 0, "DeviceIDs": [], "Capabilities": [], "Options": {},
     }  # fmt: skip
-    return [{key: entry.get(key) or nothing for key, nothing in empty.items()} for entry in value]
+    return [
+        {key: entry.get(key) or default for key, default in defaults.items()} for entry in value
+    ]
 
 
 def _links(param: str, value: List[str]) -> List[str]:
@@ -222,21 +228,21 @@ def _decode_mounts(mounts: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
 
 
 def _decode_links(value: List[str]) -> List[str]:
-    # /other:/this/alias
+    # The Engine reports a link as /TARGET:/CONTAINER/ALIAS.
     pairs = [entry.split(":", 1) for entry in value]
-    return sorted(f"{other.lstrip('/')}:{alias.rsplit('/', 1)[-1]}" for other, alias in pairs)
+    return sorted(f"{target.lstrip('/')}:{alias.rsplit('/', 1)[-1]}" for target, alias in pairs)
 
 
-def _exposed(param: str, value: List[str]) -> Dict[str, Dict[str, str]]:
-    out: Dict[str, Dict[str, str]] = {}
+def _exposed_ports(param: str, value: List[str]) -> Dict[str, Dict[str, str]]:
+    ports: Dict[str, Dict[str, str]] = {}
     for entry in value:
         match = re.match(r"^(\d+)(?:-(\d+))?(?:/(tcp|udp|sctp))?$", str(entry))
         if not match:
             raise ModuleFailed(f"{param}: '{entry}' is not port[/protocol]")
         first, last = int(match.group(1)), int(match.group(2) or match.group(1))
         for number in range(first, last + 1):
-            out[f"{number}/{match.group(3) or 'tcp'}"] = {}
-    return out
+            ports[f"{number}/{match.group(3) or 'tcp'}"] = {}
+    return ports
 
 
 def _mounts(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
@@ -245,11 +251,11 @@ def _mounts(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
 
 def _health(param: str, value: Mapping[str, Any]) -> Dict[str, Any]:
     test = value["test"]
-    out: Dict[str, Any] = {}
+    healthcheck: Dict[str, Any] = {}
     if test in ("NONE", ["NONE"]) or (test is None and not value["test_cli_compatible"]):
         return {"Test": ["NONE"]}
     if test is not None:
-        out["Test"] = ["CMD-SHELL", test] if isinstance(test, str) else _words(param, test)
+        healthcheck["Test"] = ["CMD-SHELL", test] if isinstance(test, str) else _words(param, test)
     for option, key in (
         ("interval", "Interval"),
         ("timeout", "Timeout"),
@@ -257,11 +263,11 @@ def _health(param: str, value: Mapping[str, Any]) -> Dict[str, Any]:
         ("start_interval", "StartInterval"),
     ):
         if value[option] is not None:
-            out[key] = nanoseconds(f"{param}.{option}", value[option])
+            healthcheck[key] = nanoseconds(f"{param}.{option}", value[option])
     if value["retries"] is not None:
-        out["Retries"] = value["retries"]
-    # An Engine omits a zero, which means its default.
-    return {key: part for key, part in out.items() if part != 0}
+        healthcheck["Retries"] = value["retries"]
+    # Zero selects the default, and the Engine omits it from an inspection.
+    return {key: part for key, part in healthcheck.items() if part != 0}
 
 
 def _config(param: str, key: str, encode: Any = _unchanged, **more: Any) -> Setting:
@@ -286,7 +292,7 @@ SETTINGS: Tuple[Setting, ...] = (
     _config("interactive", "OpenStdin"),
     _config("stop_signal", "StopSignal"),
     _config("stop_timeout", "StopTimeout"),
-    _config("exposed_ports", "ExposedPorts", _exposed, many=True),
+    _config("exposed_ports", "ExposedPorts", _exposed_ports, many=True),
     _config("healthcheck", "Healthcheck", _health, many=True),
     _host("volumes", "Binds", _binds, many=True, decode=sorted),
     _host(

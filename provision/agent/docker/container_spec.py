@@ -16,7 +16,7 @@ _PORT = re.compile(
 )
 STRICT, IGNORE, MORE = "strict", "ignore", "allow_more_present"
 _ALIASES = {alias: param.name for param in PARAMS for alias in param.aliases}
-# Not compared by the table in container_settings
+# Compared parameters that are not in SETTINGS. The values correspond to Setting.many.
 _OTHER_COMPARED_PARAMS = {"published_ports": True, "networks": True, "image": False}
 
 Ports = Dict[str, List[Dict[str, str]]]
@@ -31,37 +31,39 @@ def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
 
 def body(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the body for /containers/create, without networks."""
-    out: Dict[str, Any] = {"Image": args["image"], "HostConfig": {}}
+    request: Dict[str, Any] = {"Image": args["image"], "HostConfig": {}}
     for setting in SETTINGS:
         if args[setting.param] is None:
             continue
         path = setting.path[1:] if setting.path[0] == "Config" else setting.path
-        _set_nested(out, path, setting.encode(setting.param, args[setting.param]))
+        _set_nested(request, path, setting.encode(setting.param, args[setting.param]))
     anonymous = [entry for entry in args["volumes"] or () if ":" not in entry]
     if anonymous:
-        out["Volumes"] = {entry: {} for entry in anonymous}
+        request["Volumes"] = {entry: {} for entry in anonymous}
     if args["published_ports"] is not None:
         bindings = ports(args["published_ports"], args["default_host_ip"] or "")
-        exposed = dict(out.get("ExposedPorts") or {}, **{inner: {} for inner in bindings})
-        out["ExposedPorts"] = exposed
-        out["HostConfig"]["PortBindings"] = bindings
-    return out
+        exposed = dict(request.get("ExposedPorts") or {}, **{port: {} for port in bindings})
+        request["ExposedPorts"] = exposed
+        request["HostConfig"]["PortBindings"] = bindings
+    return request
 
 
 def live_body(args: Mapping[str, Any], changed: Changes) -> Optional[Dict[str, Any]]:
     """Return the body for /containers/NAME/update, or None if it cannot change all settings."""
-    live = {setting.param: setting for setting in SETTINGS if setting.live}
-    if not changed or not set(changed) <= set(live):
+    live_settings = {setting.param: setting for setting in SETTINGS if setting.live}
+    if not changed or not set(changed) <= set(live_settings):
         return None
-    out: Dict[str, Any] = {}
-    for setting in live.values():
+    request: Dict[str, Any] = {}
+    for setting in live_settings.values():
         # A restart policy is one object, so its name and retry count are sent together.
-        together = setting.path[1] == "RestartPolicy" and any(
-            live[name].path[1] == "RestartPolicy" for name in changed
+        restart_policy_changed = setting.path[1] == "RestartPolicy" and any(
+            live_settings[name].path[1] == "RestartPolicy" for name in changed
         )
-        if args[setting.param] is not None and (setting.param in changed or together):
-            _set_nested(out, setting.path[1:], setting.encode(setting.param, args[setting.param]))
-    return out
+        if args[setting.param] is not None and (setting.param in changed or restart_policy_changed):
+            _set_nested(
+                request, setting.path[1:], setting.encode(setting.param, args[setting.param])
+            )
+    return request
 
 
 def differences(
@@ -72,10 +74,10 @@ def differences(
     Parameters:
         image: the image whose environment, labels and ports do not count as differences.
     """
-    out: Changes = {}
+    changes: Changes = {}
     for setting in SETTINGS:
-        how = comparison(args, setting.param, setting.many)
-        if args[setting.param] is None or how == IGNORE:
+        mode = comparison(args, setting.param, setting.many)
+        if args[setting.param] is None or mode == IGNORE:
             continue
         requested = setting.encode(setting.param, args[setting.param])
         current: Any = container
@@ -84,63 +86,63 @@ def differences(
         current = setting.decode(current) if current else current
         if setting.param == "restart_policy":
             current = current or "no"
-        if how == STRICT and setting.many:
-            requested = _with_images(setting.param, requested, image)
+        if mode == STRICT and setting.many:
+            requested = _with_image_defaults(setting.param, requested, image)
             if setting.param == "exposed_ports":
                 requested = dict(
-                    requested, **{inner: {} for inner in ports(args["published_ports"] or [])}
+                    requested, **{port: {} for port in ports(args["published_ports"] or [])}
                 )
-        if not _satisfies(current, requested, how == MORE):
-            out[setting.param] = (current, requested)
+        if not _satisfies(current, requested, mode == MORE):
+            changes[setting.param] = (current, requested)
     if args["published_ports"] is not None:
-        _compare_ports(container, args, out)
-    return out
+        _compare_ports(container, args, changes)
+    return changes
 
 
 def comparison(args: Mapping[str, Any], param: str, many: bool) -> str:
     """Return how a parameter is compared."""
-    given = {_ALIASES.get(name, name): how for name, how in (args["comparisons"] or {}).items()}
+    modes = {_ALIASES.get(name, name): mode for name, mode in (args["comparisons"] or {}).items()}
     default = MORE if many else STRICT
-    return str(given.get(param, given.get("*", default)))
+    return str(modes.get(param, modes.get("*", default)))
 
 
 def check_comparisons(args: Mapping[str, Any]) -> None:
-    """Raises ModuleFailed if comparisons is invalid."""
+    """Raise ModuleFailed if comparisons is invalid."""
     parameters = dict(
         {setting.param: setting.many for setting in SETTINGS}, **_OTHER_COMPARED_PARAMS
     )
-    lists = ("command", "entrypoint", "dns_servers", "dns_search_domains")
-    for name, how in (args["comparisons"] or {}).items():
-        if how not in (STRICT, IGNORE, MORE):
-            raise ModuleFailed(f"comparisons: {name}: '{how}' is not {STRICT}, {IGNORE} or {MORE}")
+    ordered_lists = ("command", "entrypoint", "dns_servers", "dns_search_domains")
+    for name, mode in (args["comparisons"] or {}).items():
+        if mode not in (STRICT, IGNORE, MORE):
+            raise ModuleFailed(f"comparisons: {name}: '{mode}' is not {STRICT}, {IGNORE} or {MORE}")
         if name == "*":
-            if how == MORE:
+            if mode == MORE:
                 raise ModuleFailed(f"comparisons: '*' can be {STRICT} or {IGNORE} only")
             continue
         if _ALIASES.get(name, name) not in parameters:
             raise ModuleFailed(f"comparisons: '{name}' cannot be compared")
-        if how == MORE and not parameters[_ALIASES.get(name, name)] and name not in lists:
+        if mode == MORE and not parameters[_ALIASES.get(name, name)] and name not in ordered_lists:
             raise ModuleFailed(f"comparisons: {name} is not a list or dict, so it cannot be {MORE}")
 
 
-def _compare_ports(container: Mapping[str, Any], args: Mapping[str, Any], out: Changes) -> None:
-    how = comparison(args, "published_ports", True)
-    if how == IGNORE:
+def _compare_ports(container: Mapping[str, Any], args: Mapping[str, Any], changes: Changes) -> None:
+    mode = comparison(args, "published_ports", True)
+    if mode == IGNORE:
         return
     current_bindings = container["HostConfig"].get("PortBindings") or {}
     requested_bindings = ports(args["published_ports"], args["default_host_ip"] or "")
     current, requested = _sorted_ports(current_bindings), _sorted_ports(requested_bindings)
-    same = all(set(v) <= set(current.get(k) or ()) for k, v in requested.items())
-    if current != requested and not (how == MORE and same):
-        out["published_ports"] = (current_bindings, requested_bindings)
+    has_requested = all(set(v) <= set(current.get(k) or ()) for k, v in requested.items())
+    if current != requested and not (mode == MORE and has_requested):
+        changes["published_ports"] = (current_bindings, requested_bindings)
 
 
-def _with_images(param: str, requested: Any, image: Mapping[str, Any]) -> Any:
+def _with_image_defaults(param: str, requested: Any, image: Mapping[str, Any]) -> Any:
     config = image.get("Config") or {}
     if param == "env":
         names = {entry.partition("=")[0] for entry in requested}
-        own = [e for e in config.get("Env") or () if e.partition("=")[0] not in names]
-        return environment(param, [*requested, *own])
+        image_env = [e for e in config.get("Env") or () if e.partition("=")[0] not in names]
+        return environment(param, [*requested, *image_env])
     if param in ("labels", "exposed_ports"):
         key = "Labels" if param == "labels" else "ExposedPorts"
         return dict(config.get(key) or {}, **requested)
@@ -148,28 +150,28 @@ def _with_images(param: str, requested: Any, image: Mapping[str, Any]) -> Any:
 
 
 def ports(entries: List[str], default_ip: str = "") -> Ports:
-    """Convert ``[ip:][host:]inner[/protocol]``, also with ranges, to PortBindings.
+    """Convert ``[address:][host port:]port[/protocol]`` to PortBindings. Ports can be ranges.
 
     Raises:
         ModuleFailed: an entry does not have this format.
     """
-    out: Ports = {}
+    bindings: Ports = {}
     for entry in entries:
         match = _PORT.match(str(entry))
         if not match:
             raise ModuleFailed(
                 f"published_ports: '{entry}' is not [address:][host port:]port[/protocol]"
             )
-        inner = _range(match["inner"])
-        outer: List[Optional[int]] = list(_range(match["host"])) if match["host"] else []
-        outer = outer or [None] * len(inner)
-        if len(outer) != len(inner):
+        container_ports = _range(match["inner"])
+        host_ports: List[Optional[int]] = list(_range(match["host"])) if match["host"] else []
+        host_ports = host_ports or [None] * len(container_ports)
+        if len(host_ports) != len(container_ports):
             raise ModuleFailed(f"published_ports: the two ranges in '{entry}' differ in length")
         address = (match["ip"] or default_ip).strip("[]")
-        for port, host in zip(inner, outer):
+        for port, host in zip(container_ports, host_ports):
             binding = {"HostIp": address, "HostPort": "" if host is None else str(host)}
-            out.setdefault(f"{port}/{match['protocol'] or 'tcp'}", []).append(binding)
-    return out
+            bindings.setdefault(f"{port}/{match['protocol'] or 'tcp'}", []).append(binding)
+    return bindings
 
 
 def _range(text: str) -> List[int]:
@@ -180,32 +182,32 @@ def _range(text: str) -> List[int]:
 def _sorted_ports(bindings: Mapping[str, Any]) -> Dict[str, Any]:
     # Depending on its version, an Engine reports 0.0.0.0 or no address.
     return {
-        inner: sorted(
+        port: sorted(
             (
                 ("" if binding.get("HostIp") == "0.0.0.0" else binding.get("HostIp", "")),
                 binding["HostPort"],
             )
-            for binding in outer or ()
+            for binding in port_bindings or ()
         )
-        for inner, outer in bindings.items()
+        for port, port_bindings in bindings.items()
     }
 
 
-def _set_nested(out: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None:
-    place = out
+def _set_nested(root: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None:
+    parent = root
     for step in path[:-1]:
-        place = place.setdefault(step, {})
-    place[path[-1]] = value
+        parent = parent.setdefault(step, {})
+    parent[path[-1]] = value
 
 
-def _satisfies(current: Any, requested: Any, more: bool) -> bool:
+def _satisfies(current: Any, requested: Any, allow_more: bool) -> bool:
     if requested in ("", 0, False, [], {}, {"Test": ["NONE"]}) and not current:
         return True
     if isinstance(requested, dict):
-        if more:
+        if allow_more:
             return all((current or {}).get(key) == value for key, value in requested.items())
         return bool((current or {}) == requested)
-    if isinstance(requested, list) and more:
+    if isinstance(requested, list) and allow_more:
         return all(item in (current or ()) for item in requested)
     if isinstance(requested, list) and requested and isinstance(requested[0], dict):
         return len(current or ()) == len(requested) and all(item in current for item in requested)

@@ -23,7 +23,7 @@ class Watch:
     """Wait until services have converged.
 
     Parameters:
-        title: their name in messages, such as ``stack shop``.
+        title: the name for these services in messages, such as ``stack shop``.
         query: the filters of ``GET /services`` that find them.
         changed: names of services that were just changed. Their running tasks may be outdated,
             and a rolled back update is a failure.
@@ -42,14 +42,14 @@ class Watch:
         self._title = title
         self._query = query
         self._changed = set(changed)
-        self._back = rolling_back
-        self._earlier: Optional[Set[str]] = None
+        self._rolling_back = rolling_back
+        self._earlier_failure_ids: Optional[Set[str]] = None
 
     def wait(self, seconds: float, emit: Callable[[str], None]) -> None:
         """Wait until all tasks are running. After a change, they must run for ``STABLE_SECONDS``.
 
         Parameters:
-            seconds: the maximum time.
+            seconds: the timeout.
             emit: receives progress messages.
 
         Raises:
@@ -57,12 +57,12 @@ class Watch:
                 the timeout expired. The message contains the errors of failed tasks.
         """
         deadline = time.monotonic() + seconds
-        since: Optional[float] = None
+        stable_since: Optional[float] = None
         shown_text = ""
         while True:
-            services = self._look()
+            services = self._fetch_services()
             self._check_updates(services)
-            waiting = [service for service in services if not self._settled(service)]
+            waiting = [service for service in services if not self._has_converged(service)]
             failures = self._new_failures(services) if waiting else []
             self._check_failures(waiting, failures)
             text = "; ".join(
@@ -72,8 +72,10 @@ class Watch:
                 shown_text = text
                 emit((text or "all tasks are running") + "\n")
             now = time.monotonic()
-            since = None if waiting else since or now
-            if since is not None and (not self._changed or now - since >= STABLE_SECONDS):
+            stable_since = None if waiting else stable_since or now
+            if stable_since is not None and (
+                not self._changed or now - stable_since >= STABLE_SECONDS
+            ):
                 return
             if now >= deadline:
                 raise ModuleFailed(
@@ -88,46 +90,48 @@ class Watch:
         failed = [
             task for task in self._engine.get("/tasks", {"filters": filters}) if _has_failed(task)
         ]
-        if self._earlier is None:
-            self._earlier = {task["ID"] for task in failed}
+        if self._earlier_failure_ids is None:
+            self._earlier_failure_ids = {task["ID"] for task in failed}
         failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)
-        return [task for task in failed if task["ID"] not in self._earlier]
+        return [task for task in failed if task["ID"] not in self._earlier_failure_ids]
 
     def _check_failures(
         self, waiting: List[Dict[str, Any]], failures: List[Dict[str, Any]]
     ) -> None:
         for service in waiting:
             if _update_state(service) not in ("", "completed"):
-                continue  # the update itself stops or is rolled back
+                continue  # the Engine pauses or rolls back a failing update itself
             errors = [
                 _error(task)
                 for task in failures
                 if task["ServiceID"] == service["ID"] and _is_refused(task)
             ]
-            runs = service["ServiceStatus"].get("RunningTasks", 0)
-            if not runs and errors and errors.count(errors[0]) >= MAX_REFUSED_TASKS:
+            running_count = service["ServiceStatus"].get("RunningTasks", 0)
+            if not running_count and errors and errors.count(errors[0]) >= MAX_REFUSED_TASKS:
                 name = service["Spec"]["Name"]
                 raise ModuleFailed(
                     f"no task of service {name} can start: {errors[0]}", service=name
                 )
 
-    def _look(self) -> List[Dict[str, Any]]:
+    def _fetch_services(self) -> List[Dict[str, Any]]:
         if self._engine.version < (1, 41):
             raise ModuleFailed("waiting for services needs Docker Engine 20.10 or newer")
-        listed = self._engine.get("/services", {"filters": dict(self._query), "status": True})
+        services = self._engine.get("/services", {"filters": dict(self._query), "status": True})
         # The list lacks UpdateStatus on some Engines.
         return [
             dict(
                 self._engine.get(f"/services/{segment(service['ID'])}"),
                 ServiceStatus=service.get("ServiceStatus") or {},
             )
-            for service in listed
+            for service in services
         ]
 
-    def _settled(self, service: Mapping[str, Any]) -> bool:
+    def _has_converged(self, service: Mapping[str, Any]) -> bool:
         status, state = service["ServiceStatus"], _update_state(service)
-        may_be_back = self._back or service["Spec"]["Name"] not in self._changed
-        if state not in ("", "completed") and not (may_be_back and state == "rollback_completed"):
+        rollback_is_ok = self._rolling_back or service["Spec"]["Name"] not in self._changed
+        if state not in ("", "completed") and not (
+            rollback_is_ok and state == "rollback_completed"
+        ):
             return False
         if _is_job(service):
             total = service["Spec"]["Mode"].get("ReplicatedJob", {}).get("TotalCompletions")
@@ -142,8 +146,10 @@ class Watch:
     def _check_updates(self, services: List[Dict[str, Any]]) -> None:
         for service in services:
             name, state = service["Spec"]["Name"], _update_state(service)
-            undone = state == "rollback_completed" and name in self._changed and not self._back
-            if state in _PAUSED_STATES or undone:
+            was_rolled_back = (
+                state == "rollback_completed" and name in self._changed and not self._rolling_back
+            )
+            if state in _PAUSED_STATES or was_rolled_back:
                 message = (service.get("UpdateStatus") or {}).get("Message", "")
                 raise ModuleFailed(
                     f"service {name}: its update is {state}: {message}"
@@ -196,7 +202,7 @@ def _has_failed(task: Mapping[str, Any]) -> bool:
 
 def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
     """Return the errors of the latest failed tasks."""
-    out = []
+    reasons = []
     for service in services:
         tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
         failed = [task for task in tasks if (task.get("Status") or {}).get("Err")]
@@ -206,10 +212,10 @@ def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
             failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)
             state = failed[0]["Status"].get("State")
             errors = list(dict.fromkeys(task["Status"]["Err"] for task in failed))
-            shown = "; ".join(errors[:_MAX_SHOWN_ERRORS])
-            out.append(f"; a task of {service['Spec']['Name']} {state}: {shown}")
+            error_text = "; ".join(errors[:_MAX_SHOWN_ERRORS])
+            reasons.append(f"; a task of {service['Spec']['Name']} {state}: {error_text}")
         elif not any((task.get("Status") or {}).get("State") == "running" for task in tasks):
             states = sorted({(task.get("Status") or {}).get("State", "") for task in tasks})
             if states:
-                out.append(f"; tasks of {service['Spec']['Name']} are {', '.join(states)}")
-    return "".join(out)
+                reasons.append(f"; tasks of {service['Spec']['Name']} are {', '.join(states)}")
+    return "".join(reasons)

@@ -41,11 +41,11 @@ def find_image(engine: Engine, name: str, tag: str = "latest") -> Optional[Dict[
 def content_of(image: Dict[str, Any]) -> str:
     """Return a digest of an image's platform, layers and settings.
 
-    It is the same on every Engine. An image's ID is not: the containerd image store takes the
-    digest of the manifest, and the older stores take the digest of the configuration.
+    Unlike an image's ID, this digest is the same on every Engine. The containerd image store uses
+    the manifest's digest as the ID, and the older stores use the configuration's digest.
 
     Parameters:
-        image: as the Engine describes it, or the configuration in an archive.
+        image: the Engine's description of the image, or its configuration from an archive.
     """
     layers = image.get("RootFS") or image.get("rootfs") or {}
     settings = image.get("Config") or image.get("config") or {}
@@ -65,8 +65,8 @@ def find_same(engine: Engine, name: str, content: str) -> Optional[Dict[str, Any
     """
     image = find_image(engine, name)
     if image is None and is_id(name):
-        unnamed = engine.get("/images/json", {"filters": {"dangling": ["true"]}})
-        images = (find_image(engine, candidate["Id"]) for candidate in unnamed)
+        dangling_images = engine.get("/images/json", {"filters": {"dangling": ["true"]}})
+        images = (find_image(engine, candidate["Id"]) for candidate in dangling_images)
         return next(
             (candidate for candidate in images if candidate and content_of(candidate) == content),
             None,
@@ -97,7 +97,7 @@ def pull(engine: Engine, name: str, tag: str = "latest", platform: Optional[str]
 
 
 def push(engine: Engine, name: str, tag: str = "latest") -> bool:
-    """Push an image. Return whether any layer was uploaded. Raises the same as ``pull``."""
+    """Push an image. Return whether any layer was uploaded. Raises ModuleFailed."""
     repository, tag = split_name(name, tag)
     path = f"/images/{repository}/push"
     # The Engine requires this header, even without credentials.
@@ -113,13 +113,13 @@ def tag(engine: Engine, image: str, repository: str, name: str) -> None:
 
 def read_progress(answer: Any) -> List[str]:
     """Return the text of a progress stream. Raises ModuleFailed if it contains an error."""
-    out: List[str] = []
+    lines: List[str] = []
     for entry in answer if isinstance(answer, list) else [answer]:
         if not isinstance(entry, dict):
             continue
         # API 1.48 deprecates `error`.
         error = (entry.get("errorDetail") or {}).get("message") or entry.get("error")
         if error:
-            raise ModuleFailed(f"Docker Engine: {error}", stdout="\n".join(out))
-        out += str(entry.get("stream") or entry.get("status") or "").splitlines()
-    return out
+            raise ModuleFailed(f"Docker Engine: {error}", stdout="\n".join(lines))
+        lines += str(entry.get("stream") or entry.get("status") or "").splitlines()
+    return lines

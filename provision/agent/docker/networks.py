@@ -26,14 +26,14 @@ def find_network(engine: Engine, name: str) -> Optional[Dict[str, Any]]:
     """
     # The Engine's filter also matches parts of names.
     candidates = engine.get("/networks", {"filters": {"name": [name]}})
-    same = [entry for entry in candidates if entry["Name"] == name]
-    if len(same) > 1:
-        listed = ", ".join(f"{entry['Id'][:12]} ({entry['Driver']})" for entry in same)
-        raise ModuleFailed(f"{len(same)} networks are called {name}: {listed}; use an ID")
-    identifier = same[0]["Id"] if same else name
+    matches = [entry for entry in candidates if entry["Name"] == name]
+    if len(matches) > 1:
+        descriptions = ", ".join(f"{entry['Id'][:12]} ({entry['Driver']})" for entry in matches)
+        raise ModuleFailed(f"{len(matches)} networks are called {name}: {descriptions}; use an ID")
+    identifier = matches[0]["Id"] if matches else name
     network: Optional[Dict[str, Any]] = engine.find(f"/networks/{segment(identifier)}")
     if network is not None and network["Name"] != name and network["Id"] != identifier:
-        return None  # the Engine also accepts the beginning of an ID
+        return None  # the Engine also matches ID prefixes
     return network
 
 
@@ -49,22 +49,22 @@ def in_swarm(engine: Engine, name: str) -> Optional[Dict[str, Any]]:
     return network
 
 
-def is_removed(listed: Mapping[str, Any]) -> bool:
+def is_removed(network: Mapping[str, Any]) -> bool:
     """Return whether a manager lists a network that its swarm has removed.
 
-    It is listed until the last container has left it. Until then, no service can use it, and no
-    network can have its name. The swarm's own record has no containers, but a node's record has
-    some or an empty mapping (observed with Engine 20.10).
+    The network stays listed until the last container has left it. Until then, no service can use
+    it, and no other network can have its name. ``Containers`` is None in the swarm's own record,
+    but a mapping, possibly empty, in a node's record (observed with Engine 20.10).
 
     Parameters:
-        listed: an entry of /networks, not of /networks/ID.
+        network: an entry of /networks, not of /networks/ID.
     """
-    return listed["Scope"] == "swarm" and listed.get("Containers") is not None
+    return network["Scope"] == "swarm" and network.get("Containers") is not None
 
 
 def body(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the body for /networks/create."""
-    out: Dict[str, Any] = {
+    request: Dict[str, Any] = {
         "Name": args["name"],
         "CheckDuplicate": True,
         "Driver": args["driver"],
@@ -74,14 +74,14 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
         "Scope": args["scope"],
         "ConfigFrom": {"Network": args["config_from"]} if args["config_from"] else None,
     }
-    out.update({key: args[param] for param, key in _FLAGS.items()})
+    request.update({key: args[param] for param, key in _FLAGS.items()})
     ipam = {
         "Driver": args["ipam_driver"],
         "Options": _texts(args["ipam_driver_options"]) or None,
         "Config": [_ipam_entry(entry) for entry in args["ipam_config"] or ()] or None,
     }
-    out["IPAM"] = _without_none(ipam) or None
-    return _without_none(out)
+    request["IPAM"] = _without_none(ipam) or None
+    return _without_none(request)
 
 
 def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
@@ -104,7 +104,7 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
     ):
         requested = _texts(args[param])
         pairs[param] = ({key: (options or {}).get(key) for key in requested}, requested)
-    out = {
+    changes = {
         param: (value, requested)
         for param, (value, requested) in pairs.items()
         if requested not in (None, {}) and value != requested
@@ -113,8 +113,8 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
         requested_ipam = [_normalize_ipam(_ipam_entry(entry)) for entry in args["ipam_config"]]
         current = [_normalize_ipam(entry) for entry in ipam.get("Config") or ()]
         if not all(any(_is_subset(new, old) for old in current) for new in requested_ipam):
-            out["ipam_config"] = (current, requested_ipam)
-    return out
+            changes["ipam_config"] = (current, requested_ipam)
+    return changes
 
 
 def containers(network: Mapping[str, Any]) -> List[str]:
@@ -124,17 +124,17 @@ def containers(network: Mapping[str, Any]) -> List[str]:
 
 
 def _ipam_entry(entry: Mapping[str, Any]) -> Dict[str, Any]:
-    out: Dict[str, Any] = {key: entry.get(param) for param, key in _IPAM.items()}
-    out["AuxiliaryAddresses"] = _texts(entry.get("aux_addresses")) or None
-    return _without_none(out)
+    config: Dict[str, Any] = {key: entry.get(param) for param, key in _IPAM.items()}
+    config["AuxiliaryAddresses"] = _texts(entry.get("aux_addresses")) or None
+    return _without_none(config)
 
 
 def _normalize_ipam(entry: Mapping[str, Any]) -> Dict[str, Any]:
-    out: Dict[str, Any] = {key: _address(entry[key]) for key in _IPAM.values() if entry.get(key)}
-    others = entry.get("AuxiliaryAddresses") or entry.get("AuxAddress")
-    if others:
-        out["AuxiliaryAddresses"] = {key: _address(text) for key, text in others.items()}
-    return out
+    config: Dict[str, Any] = {key: _address(entry[key]) for key in _IPAM.values() if entry.get(key)}
+    aux_addresses = entry.get("AuxiliaryAddresses") or entry.get("AuxAddress")
+    if aux_addresses:
+        config["AuxiliaryAddresses"] = {key: _address(text) for key, text in aux_addresses.items()}
+    return config
 
 
 def _is_subset(requested: Mapping[str, Any], current: Mapping[str, Any]) -> bool:
@@ -150,8 +150,8 @@ def _address(text: str) -> str:
         raise ModuleFailed(f"ipam_config: '{text}' is not an address or subnet") from None
 
 
-def _texts(given: Optional[Mapping[str, Any]]) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (given or {}).items()}
+def _texts(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
+    return {str(key): str(value) for key, value in (mapping or {}).items()}
 
 
 def _without_none(fields: Mapping[str, Any]) -> Dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Parse names of images, and manage credentials for their registries."""
+"""Parse image names, and manage credentials for their registries."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def is_id(name: str) -> bool:
 
 DOCKER_HUB = "https://index.docker.io/v1/"
 _HUB_NAMES = ("docker.io", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com")
-# What a credential helper prints if it finds nothing. Source: docker/docker-credential-helpers
+# A credential helper prints this if it finds nothing. Source: docker/docker-credential-helpers
 _NO_CREDENTIALS = "credentials not found"
 
 Credential = Dict[str, str]
@@ -54,8 +54,8 @@ def registry_key(url: str) -> str:
 def registry_of(image: str) -> str:
     """Return the registry in an image's name."""
     first, slash, _ = split_name(image)[0].partition("/")
-    named = slash and ("." in first or ":" in first or first == "localhost")
-    return registry_key(first) if named else DOCKER_HUB
+    has_registry = slash and ("." in first or ":" in first or first == "localhost")
+    return registry_key(first) if has_registry else DOCKER_HUB
 
 
 class Credentials:
@@ -143,7 +143,7 @@ class Credentials:
 
 
 def login_header(image: str, path: Optional[str] = None) -> Dict[str, str]:
-    """Return the header that authenticates the Engine at an image's registry.
+    """Return the header that authenticates the Engine to an image's registry.
 
     Parameters:
         path: the path of config.json. Default: the user's own.

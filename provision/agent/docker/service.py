@@ -11,7 +11,7 @@ from provision.agent.docker.service_lists import list_fields
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
-# mode -> its key in the Spec
+# Maps each mode to its key in the Spec.
 MODES = {
     "replicated": "Replicated",
     "global": "Global",
@@ -51,53 +51,53 @@ class Desired:
 
     def differences(self, spec: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
         """Return the settings that differ: parameter -> (current, requested)."""
-        out = {}
+        changes = {}
         for field in self._fields:
             if field.param not in self._forms:
                 continue
             current, requested = self._current(field, spec), self._requested(field, spec)
             if current != requested:
-                out[field.param] = (current, requested)
+                changes[field.param] = (current, requested)
         mode, replicas = mode_of(spec)
         if mode != self.mode:
-            out["mode"] = (mode, self.mode)
+            changes["mode"] = (mode, self.mode)
         elif self.replicas >= 0 and mode not in _GLOBAL_MODES and replicas != self.replicas:
-            out["replicas"] = (replicas, self.replicas)
+            changes["replicas"] = (replicas, self.replicas)
         if self.force:
             count = _force_update_count(spec)
-            out["force_update"] = (count, count + 1)
-        return out
+            changes["force_update"] = (count, count + 1)
+        return changes
 
     def spec(self, current: Mapping[str, Any]) -> Dict[str, Any]:
         """Return a complete Spec. Settings without an argument come from the current one."""
-        out = copy.deepcopy(dict(current))
-        out["Name"] = self._name
+        new_spec = copy.deepcopy(dict(current))
+        new_spec["Name"] = self._name
         changed = self.differences(current)
         for field in self._fields:
             if field.param in self._forms and (not current or field.param in changed):
-                field.write(out, self._requested(field, current))
+                field.write(new_spec, self._requested(field, current))
         old_mode, old_replicas = mode_of(current)
         replicas = self.replicas
         if replicas < 0:
             replicas = old_replicas if current and old_mode == self.mode else 1
-        out["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, self._concurrent)}
+        new_spec["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, self._concurrent)}
         if self.force and current:
-            out["TaskTemplate"]["ForceUpdate"] = _force_update_count(current) + 1
-        return out
+            new_spec["TaskTemplate"]["ForceUpdate"] = _force_update_count(current) + 1
+        return new_spec
 
     def facts(self, spec: Mapping[str, Any]) -> Dict[str, Any]:
         """Return a Spec as parameters, as docker_swarm_service does."""
-        out: Dict[str, Any] = {}
+        facts: Dict[str, Any] = {}
         for field in self._fields:
-            place = out
+            parent = facts
             *groups, last = field.param.split(".")
             for group in groups:
-                place = place.setdefault(group, {})
-            place[last] = field.read(spec)
-        out["name"] = spec.get("Name")
-        out["mode"], out["replicas"] = mode_of(spec)
-        out["force_update"] = _force_update_count(spec)
-        return out
+                parent = parent.setdefault(group, {})
+            parent[last] = field.read(spec)
+        facts["name"] = spec.get("Name")
+        facts["mode"], facts["replicas"] = mode_of(spec)
+        facts["force_update"] = _force_update_count(spec)
+        return facts
 
     def _requested(self, field: Field, spec: Mapping[str, Any]) -> Any:
         requested = self._forms[field.param]
@@ -121,9 +121,9 @@ def mode_of(spec: Mapping[str, Any]) -> Tuple[str, int]:
     mode_entry = spec.get("Mode") or {}
     for mode, key in MODES.items():
         if key in mode_entry:
-            count = "TotalCompletions" if mode == "replicated-job" else "Replicas"
+            count_key = "TotalCompletions" if mode == "replicated-job" else "Replicas"
             default = 0 if mode in _GLOBAL_MODES else 1
-            return mode, (mode_entry[key] or {}).get(count, default)
+            return mode, (mode_entry[key] or {}).get(count_key, default)
     return (next(iter(mode_entry)), 0) if mode_entry else ("replicated", 1)
 
 

@@ -1,7 +1,7 @@
 """The settings of a service: place in the Engine's Spec, default and comparable form.
 
-The *form* of a setting is compared, shown in diffs and returned. It is similar to the parameter,
-but has durations in nanoseconds, sizes in bytes, and sorted sets.
+A setting's *form* is its normalized value, which is compared, shown in diffs and returned. It is
+similar to the parameter, but has durations in nanoseconds, sizes in bytes, and sorted sets.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ class Field(NamedTuple):
 
     def write(self, spec: Dict[str, Any], form: Any) -> None:
         """Write a form to a Spec."""
-        place = spec
+        parent = spec
         for step in self.path[:-1]:
-            if place.get(step) is None:
-                place[step] = {}
-            place = place[step]
-        place[self.path[-1]] = self.encode(form)
+            if parent.get(step) is None:
+                parent[step] = {}
+            parent = parent[step]
+        parent[self.path[-1]] = self.encode(form)
 
 
 def _unchanged(param: str, value: Any) -> Any:
@@ -118,17 +118,17 @@ def ulimits(param: str, value: List[str]) -> List[Dict[str, Any]]:
     Raises:
         ModuleFailed: an entry does not have this format.
     """
-    out = []
+    limits = []
     for entry in value:
         parts = str(entry).split(":")
         numbers = parts[1:]
         if len(parts) not in (2, 3) or not all(re.match(r"^-?\d+$", number) for number in numbers):
             raise ModuleFailed(f"{param}: '{entry}' is not name:soft or name:soft:hard")
-        out.append({"Name": parts[0], "Soft": int(numbers[0]), "Hard": int(numbers[-1])})
-    return sorted(out, key=lambda number: str(number["Name"]))
+        limits.append({"Name": parts[0], "Soft": int(numbers[0]), "Hard": int(numbers[-1])})
+    return sorted(limits, key=lambda limit: str(limit["Name"]))
 
 
-def _generic(param: str, value: Mapping[str, Any]) -> Dict[str, int]:
+def _generic_resources(param: str, value: Mapping[str, Any]) -> Dict[str, int]:
     return {str(kind): int(count) for kind, count in value.items()}
 
 
@@ -137,8 +137,10 @@ def _encode_generic(form: Mapping[str, int]) -> List[Any]:
 
 
 def _decode_generic(entries: List[Mapping[str, Any]]) -> Dict[str, int]:
-    counted = [resource.get("DiscreteResourceSpec") or {} for resource in entries]
-    return {resource["Kind"]: resource["Value"] for resource in counted if "Kind" in resource}
+    discrete_resources = [resource.get("DiscreteResourceSpec") or {} for resource in entries]
+    return {
+        resource["Kind"]: resource["Value"] for resource in discrete_resources if "Kind" in resource
+    }
 
 
 def _capabilities(param: str, value: Any) -> List[str]:
@@ -189,10 +191,10 @@ def _rollout(group: str, key: str, failure: str) -> List[Field]:
 
 
 def _resources(group: str, key: str) -> List[Field]:
-    place = (*_TASK, "Resources", key)
+    path = (*_TASK, "Resources", key)
     return [
-        Field(group + ".cpus", (*place, "NanoCPUs"), _cpus, 0.0, _nanocpus, _from_nanocpus),
-        Field(group + ".memory", (*place, "MemoryBytes"), size, 0),
+        Field(group + ".cpus", (*path, "NanoCPUs"), _cpus, 0.0, _nanocpus, _from_nanocpus),
+        Field(group + ".memory", (*path, "MemoryBytes"), size, 0),
     ]
 
 
@@ -249,7 +251,7 @@ FIELDS: Tuple[Field, ...] = (
     Field(
         "reservations.generic_resources",
         (*_TASK, "Resources", "Reservations", "GenericResources"),
-        _generic,
+        _generic_resources,
         {},
         _encode_generic,
         _decode_generic,
@@ -294,7 +296,7 @@ def with_env_files(param: str, env: Any, files: List[str]) -> Any:
     """
     if not files:
         return env
-    out: Dict[str, str] = {}
+    variables: Dict[str, str] = {}
     for path in files:
         try:
             with safe_path.pinned(path) as pinned, open(pinned, encoding="utf-8") as file:
@@ -308,8 +310,8 @@ def with_env_files(param: str, env: Any, files: List[str]) -> Any:
             name, equals, value = text.partition("=")
             if not equals or not name.strip():
                 raise ModuleFailed(f"{param}: {path}:{number}: '{text}' is not KEY=value")
-            out[name.strip()] = value
+            variables[name.strip()] = value
     for entry in environment(param, env or {}):
         name, _, value = entry.partition("=")
-        out[name] = value
-    return out
+        variables[name] = value
+    return variables

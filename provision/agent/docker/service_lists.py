@@ -38,23 +38,23 @@ def list_fields(engine: Engine) -> Tuple[Field, ...]:
 
 
 class _Names:
-    """Finds the IDs of objects that parameters name."""
+    """Resolve the names of networks, secrets and configs to IDs."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
 
     def networks(self, param: str, value: List[Any]) -> Forms:
-        listed = self._engine.get("/networks")
+        all_networks = self._engine.get("/networks")
         forms = []
         for entry in value:
-            given = entry if isinstance(entry, dict) else {"name": entry}
-            unknown = set(given) - {"name", "aliases", "options"}
-            name = given.get("name")
-            if unknown or not name:
+            attachment = entry if isinstance(entry, dict) else {"name": entry}
+            unknown_keys = set(attachment) - {"name", "aliases", "options"}
+            name = attachment.get("name")
+            if unknown_keys or not name:
                 raise ModuleFailed(
                     f"{param}: {entry!r} must be a network's name, or name with aliases and options"
                 )
-            matching = [net for net in listed if name in (net["Id"], net["Name"])]
+            matching = [net for net in all_networks if name in (net["Id"], net["Name"])]
             if not matching:
                 raise ModuleFailed(f"{param}: there is no network {name}")
             matching = [net for net in matching if not is_removed(net)]
@@ -65,8 +65,10 @@ class _Names:
             forms.append(
                 {
                     "id": network["Id"],
-                    "aliases": sorted(given.get("aliases") or []),
-                    "options": {str(k): str(v) for k, v in (given.get("options") or {}).items()},
+                    "aliases": sorted(attachment.get("aliases") or []),
+                    "options": {
+                        str(k): str(v) for k, v in (attachment.get("options") or {}).items()
+                    },
                 }
             )
         return sorted(forms, key=lambda form: str(form["id"]))
@@ -205,7 +207,7 @@ def _mounts(param: str, value: List[Mapping[str, Any]]) -> Forms:
 
 
 def _encode_mounts(forms: Forms) -> List[Any]:
-    out = []
+    mounts = []
     for entry in forms:
         mount: Dict[str, Any] = {
             "Type": entry["type"],
@@ -235,8 +237,8 @@ def _encode_mounts(forms: Forms) -> List[Any]:
         tmpfs = {"SizeBytes": entry["tmpfs_size"], "Mode": entry["tmpfs_mode"]}
         if any(tmpfs.values()):
             mount["TmpfsOptions"] = {key: value for key, value in tmpfs.items() if value}
-        out.append(mount)
-    return out
+        mounts.append(mount)
+    return mounts
 
 
 def _decode_mounts(mounts: List[Mapping[str, Any]]) -> Forms:

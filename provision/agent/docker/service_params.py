@@ -22,7 +22,11 @@ def _rollout(name: str, doc: str, failure_actions: Tuple[str, ...]) -> Param:
             Param("failure_action", "What to do if a task fails.", choices=failure_actions),
             Param("monitor", "How long to watch a new task. " + DURATION),
             Param("max_failure_ratio", "The tolerated ratio of failures, 0 to 1.", type="float"),
-            Param("order", "Which task changes first.", choices=("stop-first", "start-first")),
+            Param(
+                "order",
+                "Whether to stop the old task or start the new one first.",
+                choices=("stop-first", "start-first"),
+            ),
         ),
     )
 
@@ -34,7 +38,7 @@ def _file(kind: str) -> Param:
         type="list",
         options=(
             Param(kind + "_name", f"The {kind}'s name.", required=True),
-            Param(kind + "_id", "Its ID. Default: the ID of this name."),
+            Param(kind + "_id", "Its ID. Default: looked up by name."),
             Param("filename", "The file's name in the container. Default: the name."),
             Param("uid", "The owner. Default: 0."),
             Param("gid", "The group. Default: 0."),
@@ -43,7 +47,7 @@ def _file(kind: str) -> Param:
     )
 
 
-def _resources(name: str, doc: str, more: Param) -> Param:
+def _resources(name: str, doc: str, extra_option: Param) -> Param:
     return Param(
         name,
         doc,
@@ -51,7 +55,7 @@ def _resources(name: str, doc: str, more: Param) -> Param:
         options=(
             Param("cpus", "CPUs. 0 means no limit.", type="float"),
             Param("memory", SIZE),
-            more,
+            extra_option,
         ),
     )
 
@@ -179,7 +183,12 @@ PARAMS: Tuple[Param, ...] = (
         default="replicated",
         choices=("replicated", "global", "replicated-job", "global-job"),
     ),
-    Param("replicas", "Number of tasks. -1 means 1, or no change.", type="int", default=-1),
+    Param(
+        "replicas",
+        "Number of tasks. -1 keeps the current number, or means 1 for a new service.",
+        type="int",
+        default=-1,
+    ),
     Param(
         "max_concurrent",
         "Not in community.docker. For replicated-job: how many tasks at once. Default: all.",

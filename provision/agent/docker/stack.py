@@ -23,7 +23,7 @@ from provision.agent.docker.swarm import require_manager, update_object
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed, ModuleTask
 
-_ORDER = ("services", "secrets", "configs", "networks")
+_REMOVAL_ORDER = ("services", "secrets", "configs", "networks")
 
 
 class StackChange:
@@ -64,12 +64,12 @@ class StackChange:
         parts.make()
         requested = {spec["Name"]: parts.resolve(spec) for spec in self._args["services"]}
         for name, spec in requested.items():
-            self._service(spec, existing.get(name))
+            self._deploy_service(spec, existing.get(name))
         if self._args["prune"]:
             for name in sorted(set(existing) - set(requested)):
                 if not self._task.check:
                     remove(self._engine, "services", existing[name]["ID"])
-                self._note(f"Removed service {name}", name, {"exists": (True, False)})
+                self._record_change(f"Removed service {name}", name, {"exists": (True, False)})
         if not self._args["detach"] and not self._task.check:
             self._wait(requested)
         parts.remove_old()
@@ -90,26 +90,28 @@ class StackChange:
             changed=True,
         )
 
-    def _service(self, requested: Dict[str, Any], existing: Any) -> None:
+    def _deploy_service(self, requested: Dict[str, Any], existing: Any) -> None:
         name = requested["Name"]
         current_spec = existing["Spec"] if existing else {}
         requested = self._with_image(requested, current_spec)
         if existing is None:
-            self._hint(name, requested)
+            self._add_kernel_hints(name, requested)
             if not self._task.check:
                 self._create(requested)
-            self._note(f"Created service {name}", name, {"exists": (False, True)})
+            self._record_change(f"Created service {name}", name, {"exists": (False, True)})
             return
         changed = differences(current_spec, requested)
         if not changed:
             return
-        self._hint(name, requested)
+        self._add_kernel_hints(name, requested)
         path = f"/services/{segment(existing['ID'])}"
         if other_mode(current_spec, requested):
             if not self._task.check:
                 self._engine.delete(path)
                 self._create(requested)
-            self._note(f"Recreated service {name}, because its mode differs", name, changed)
+            self._record_change(
+                f"Recreated service {name}, because its mode differs", name, changed
+            )
             return
         if not self._task.check:
             query = {"registryAuthFrom": "spec"}
@@ -118,35 +120,35 @@ class StackChange:
                 path,
                 lambda current: spec_for_update(current["Spec"], requested),
                 query,
-                self._login(requested),
+                self._login_header(requested),
             )
-        self._note(f"Updated service {name}", name, changed)
+        self._record_change(f"Updated service {name}", name, changed)
 
     def _create(self, spec: Dict[str, Any]) -> None:
         try:
-            self._engine.request("POST", "/services/create", None, spec, self._login(spec))
+            self._engine.request("POST", "/services/create", None, spec, self._login_header(spec))
         except EngineError as error:
             raise ModuleFailed(f"cannot create service {spec['Name']}: {error.reason}") from None
 
-    def _login(self, spec: Mapping[str, Any]) -> Dict[str, str]:
+    def _login_header(self, spec: Mapping[str, Any]) -> Dict[str, str]:
         if not self._args["with_registry_auth"]:
             return {}
         return login_header(spec["TaskTemplate"]["ContainerSpec"]["Image"])
 
     def _with_image(self, requested: Dict[str, Any], current: Mapping[str, Any]) -> Dict[str, Any]:
-        how = self._args["resolve_image"]
+        policy = self._args["resolve_image"]
         task = requested["TaskTemplate"]
         image = task["ContainerSpec"]["Image"]
-        if how not in ("always", "changed"):
+        if policy not in ("always", "changed"):
             return requested
-        if how == "changed" and (current.get("Labels") or {}).get(IMAGE_LABEL) == image:
+        if policy == "changed" and (current.get("Labels") or {}).get(IMAGE_LABEL) == image:
             return requested
-        box = dict(task["ContainerSpec"], Image=with_digest(self._engine, image))
-        return dict(requested, TaskTemplate=dict(task, ContainerSpec=box))
+        container_spec = dict(task["ContainerSpec"], Image=with_digest(self._engine, image))
+        return dict(requested, TaskTemplate=dict(task, ContainerSpec=container_spec))
 
     def _wait(self, names: Container[str]) -> None:
-        listed = stack_objects(self._engine, "services", self._stack)
-        ids = [service["ID"] for service in listed if service["Spec"]["Name"] in names]
+        services = stack_objects(self._engine, "services", self._stack)
+        ids = [service["ID"] for service in services if service["Spec"]["Name"] in names]
         watch = Watch(self._engine, f"stack {self._stack}", {"id": ids}, list(self._changes))
         try:
             watch.wait(self._args["wait_timeout"], self._task.emit)
@@ -156,7 +158,7 @@ class StackChange:
 
     def _remove_all(self, first: bool) -> List[str]:
         remaining = []
-        for kind in _ORDER:
+        for kind in _REMOVAL_ORDER:
             for owned_object in stack_objects(self._engine, kind, self._stack):
                 name = owned_object["Name"] if kind == "networks" else owned_object["Spec"]["Name"]
                 remaining.append(f"{kind[:-1]} {name}")
@@ -165,7 +167,9 @@ class StackChange:
                 if not self._task.check:
                     self._remove(kind, owned_object.get("ID") or owned_object["Id"])
                 if first:
-                    self._note(f"Removed {kind[:-1]} {name}", name, {"exists": (True, False)})
+                    self._record_change(
+                        f"Removed {kind[:-1]} {name}", name, {"exists": (True, False)}
+                    )
         return remaining
 
     def _remove(self, kind: str, identity: str) -> None:
@@ -180,10 +184,10 @@ class StackChange:
                     raise
             time.sleep(0.3)
 
-    def _hint(self, name: str, spec: Mapping[str, Any]) -> None:
+    def _add_kernel_hints(self, name: str, spec: Mapping[str, Any]) -> None:
         self._hints += [f"service {name}: {hint}" for hint in kernel.service_hints(spec)]
 
-    def _note(self, action: str, name: str, changes: Changes) -> None:
+    def _record_change(self, action: str, name: str, changes: Changes) -> None:
         self._report(action)
         self._changes[name] = changes
 
@@ -199,14 +203,14 @@ class StackChange:
             }
             for side in (0, 1)
         ]
-        out: Dict[str, Any] = {"changed": bool(self._actions), "actions": self._actions}
+        result: Dict[str, Any] = {"changed": bool(self._actions), "actions": self._actions}
         if self._hints:
-            out["warnings"] = self._hints
+            result["warnings"] = self._hints
         if self._changes:
-            out["stack_spec_diff"] = {
+            result["stack_spec_diff"] = {
                 name: {path: list(pair) for path, pair in changes.items()}
                 for name, changes in self._changes.items()
             }
         if self._task.diff:
-            out["diff"] = {"before": sides[0], "after": sides[1]}
-        return out
+            result["diff"] = {"before": sides[0], "after": sides[1]}
+        return result

@@ -40,7 +40,7 @@ class Parts:
 
     Parameters:
         report: called with a sentence after each change.
-        check: change nothing.
+        check: whether to run in check mode, which changes nothing.
         seconds: how long to wait for objects that are being removed.
     """
 
@@ -61,7 +61,7 @@ class Parts:
         self._missing: List[Any] = []
 
     def look(self, kind: str, entries: List[Mapping[str, Any]]) -> List[str]:
-        """Find what exists, without creating anything.
+        """Look up the existing objects, without creating any.
 
         Returns:
             The commands that would create the missing external objects.
@@ -69,7 +69,7 @@ class Parts:
         Raises:
             ModuleFailed: an existing object differs in a setting that cannot be changed.
         """
-        external = []
+        create_commands = []
         for entry in entries:
             name, body = entry["name"], entry.get("body")
             existing = self._find(kind, name, bool(entry.get("predefined")))
@@ -77,11 +77,11 @@ class Parts:
                 self._ids[kind][name] = existing.get("ID") or existing["Id"]
                 self._check_existing(kind, entry, existing)
             elif body is None:
-                external.append(_CREATE_COMMANDS[kind].format(name))
+                create_commands.append(_CREATE_COMMANDS[kind].format(name))
             else:
                 self._ids[kind][name] = PLACEHOLDER_ID
                 self._missing.append((kind, name, body))
-        return external
+        return create_commands
 
     def make(self) -> None:
         """Create the missing objects."""
@@ -98,27 +98,27 @@ class Parts:
                 return self._engine.post(f"/{kind}/create", body)
             except EngineError as error:
                 # A network with this name was just removed, and its containers are still stopping.
-                waiting = kind == "networks" and error.status == 409
-                if not waiting or time.monotonic() >= deadline:
+                name_in_use = kind == "networks" and error.status == 409
+                if not name_in_use or time.monotonic() >= deadline:
                     raise
             time.sleep(0.3)
 
     def resolve(self, spec: Dict[str, Any]) -> Dict[str, Any]:
         """Return a service's Spec with IDs instead of names."""
         task = dict(spec["TaskTemplate"])
-        box = dict(task["ContainerSpec"])
+        container_spec = dict(task["ContainerSpec"])
         task["Networks"] = [
             dict(network, Target=self._ids["networks"][network["Target"]])
             for network in task.get("Networks") or ()
         ]
         for kind, title in (("secrets", "Secret"), ("configs", "Config")):
-            references = box.get(title + "s") or ()
+            references = container_spec.get(title + "s") or ()
             if references:
-                box[title + "s"] = [
+                container_spec[title + "s"] = [
                     dict(reference, **{title + "ID": self._ids[kind][reference[title + "Name"]]})
                     for reference in references
                 ]
-        return dict(spec, TaskTemplate=dict(task, ContainerSpec=box))
+        return dict(spec, TaskTemplate=dict(task, ContainerSpec=container_spec))
 
     def remove_old(self) -> None:
         """Remove versions of secrets and configs that no service uses or can roll back to."""
@@ -139,12 +139,14 @@ class Parts:
         if predefined:
             return in_swarm(self._engine, name)
         if kind == "networks":
-            listed = self._engine.get("/networks", {"filters": {"name": [name]}})
-            same = [
-                network for network in listed if network["Name"] == name and not is_removed(network)
+            networks = self._engine.get("/networks", {"filters": {"name": [name]}})
+            matches = [
+                network
+                for network in networks
+                if network["Name"] == name and not is_removed(network)
             ]
-            same.sort(key=lambda network: network["Scope"] != "swarm")
-            return same[0] if same else None
+            matches.sort(key=lambda network: network["Scope"] != "swarm")
+            return matches[0] if matches else None
         stored = find_named(self._engine, kind, name)
         return stored if stored and stored["Spec"]["Name"] == name else None
 
@@ -185,7 +187,7 @@ def remove(engine: Engine, kind: str, identity: str) -> None:
 
 
 def _network_differences(network: Mapping[str, Any], body: Mapping[str, Any]) -> List[str]:
-    out = [
+    differing_keys = [
         key
         for key, default in (
             ("Driver", "overlay"),
@@ -198,9 +200,9 @@ def _network_differences(network: Mapping[str, Any], body: Mapping[str, Any]) ->
     for key in ("Options", "Labels"):
         current = network.get(key) or {}
         if any(current.get(name) != value for name, value in (body.get(key) or {}).items()):
-            out.append(key)
+            differing_keys.append(key)
     requested = [subnet.get("Subnet") for subnet in (body.get("IPAM") or {}).get("Config") or ()]
     subnets = [subnet.get("Subnet") for subnet in (network.get("IPAM") or {}).get("Config") or ()]
     if requested and not set(requested) <= set(subnets):
-        out.append("subnets")
-    return out
+        differing_keys.append("subnets")
+    return differing_keys

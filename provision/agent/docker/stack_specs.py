@@ -43,13 +43,13 @@ _ORDERED_LISTS = (
     "TaskTemplate.Placement.Preferences",
 )
 """Lists whose order matters. Other clients may write all other lists in another order."""
-_MODE = {"Replicated": {"Replicas": 1}, "Global": {}}
+_MODE_DEFAULTS = {"Replicated": {"Replicas": 1}, "Global": {}}
 Changes = Dict[str, Tuple[Any, Any]]
 
 
 def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, Any]) -> Changes:
     """Return the differences: dotted path -> (current, requested)."""
-    current, requested = _flat(current_spec), _flat(requested_spec)
+    current, requested = _flatten(current_spec), _flatten(requested_spec)
     image = "TaskTemplate.ContainerSpec.Image"
     # A client may have added the default tag, or the digest of the requested image.
     if "@" not in str(requested.get(image)):
@@ -64,12 +64,12 @@ def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, An
 
 
 def spec_for_update(current: Mapping[str, Any], requested: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return the Spec to send. It keeps ``ForceUpdate``, because a change restarts all tasks."""
-    out = copy.deepcopy(dict(requested))
-    forced = (current.get("TaskTemplate") or {}).get("ForceUpdate")
-    if forced:
-        out["TaskTemplate"]["ForceUpdate"] = forced
-    return out
+    """Return the Spec to send. Keep ``ForceUpdate``, because changing it restarts all tasks."""
+    spec = copy.deepcopy(dict(requested))
+    force_update = (current.get("TaskTemplate") or {}).get("ForceUpdate")
+    if force_update:
+        spec["TaskTemplate"]["ForceUpdate"] = force_update
+    return spec
 
 
 def other_mode(current: Mapping[str, Any], requested: Mapping[str, Any]) -> bool:
@@ -84,32 +84,32 @@ def references(spec: Mapping[str, Any], kind: str) -> List[str]:
         kind: ``secrets`` or ``configs``.
     """
     title = kind[:-1].capitalize()
-    box = (spec.get("TaskTemplate") or {}).get("ContainerSpec") or {}
-    return [str(reference.get(title + "ID")) for reference in box.get(title + "s") or ()]
+    container_spec = (spec.get("TaskTemplate") or {}).get("ContainerSpec") or {}
+    return [str(reference.get(title + "ID")) for reference in container_spec.get(title + "s") or ()]
 
 
-def _flat(spec: Mapping[str, Any]) -> Dict[str, Any]:
-    out: Dict[str, Any] = {}
+def _flatten(spec: Mapping[str, Any]) -> Dict[str, Any]:
+    values: Dict[str, Any] = {}
 
     def put(path: str, value: Any) -> None:
         if isinstance(value, Mapping) and value:
             for key, inner in value.items():
-                # Dots in a label's name do not separate parts of the path.
+                # A label's name may contain dots. That is harmless, because paths are never split.
                 put(f"{path}.{key}" if path else str(key), inner)
         elif value not in (None, "", [], {}, False) and path not in _DEFAULTS:
-            out[path] = _pruned(value)
+            values[path] = _pruned(value)
             if isinstance(value, list) and path not in _ORDERED_LISTS:
-                out[path].sort(key=lambda entry: json.dumps(entry, sort_keys=True))
+                values[path].sort(key=lambda entry: json.dumps(entry, sort_keys=True))
         elif _DEFAULTS.get(path) is not None and value not in (None, "", _DEFAULTS[path]):
-            out[path] = value
+            values[path] = value
 
     put("", spec)
     for mode, body in (spec.get("Mode") or {}).items():
-        full = {**_MODE.get(mode, {}), **(body or {})}
-        out[f"Mode.{mode}"] = full
-        for key in full:
-            out.pop(f"Mode.{mode}.{key}", None)
-    return out
+        mode_settings = {**_MODE_DEFAULTS.get(mode, {}), **(body or {})}
+        values[f"Mode.{mode}"] = mode_settings
+        for key in mode_settings:
+            values.pop(f"Mode.{mode}.{key}", None)
+    return values
 
 
 def _pruned(value: Any) -> Any:

@@ -56,17 +56,17 @@ def make_run_function(kind: str, extra: Callable[[ModuleTask], Dict[str, Any]]) 
     """Return the function ``run`` of docker_secret or docker_config.
 
     Parameters:
-        extra: returns further keys of the Spec, from the task.
+        extra: takes the task and returns additional keys for the Spec.
     """
 
     def body(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         require_manager(engine)
-        return _Stored(kind, task, engine, extra(task)).run()
+        return _StoredData(kind, task, engine, extra(task)).run()
 
     return body
 
 
-class _Stored:
+class _StoredData:
     def __init__(self, kind: str, task: ModuleTask, engine: Engine, extra: Dict[str, Any]) -> None:
         self._kind = kind
         self._task = task
@@ -76,7 +76,9 @@ class _Stored:
 
     def run(self) -> Dict[str, Any]:
         if self._task.args["state"] == "absent":
-            versions = self._versions() if self._task.args["rolling_versions"] else self._exact()
+            versions = (
+                self._versions() if self._task.args["rolling_versions"] else self._exact_match()
+            )
             for version in versions:
                 self._remove(version)
             return {"changed": bool(versions)}
@@ -86,13 +88,13 @@ class _Stored:
         labels = {str(k): str(v) for k, v in (self._task.args["labels"] or {}).items()}
         labels[HASH_LABEL] = hashlib.sha224(data).hexdigest()
         rolling = self._task.args["rolling_versions"]
-        versions = self._versions() if rolling else self._exact()
+        versions = self._versions() if rolling else self._exact_match()
         newest = versions[-1] if versions else None
         if newest and not self._task.args["force"] and self._is_current(newest, labels):
             return self._result(False, newest["ID"], newest["Spec"]["Name"])
         name = self._name
         if rolling:
-            number = _number(newest) + 1 if newest else 1
+            number = _version_number(newest) + 1 if newest else 1
             labels[VERSION_LABEL] = str(number)
             name = f"{self._name}_v{number}"
         elif newest:
@@ -103,7 +105,7 @@ class _Stored:
             body = dict(self._extra, Name=name, Labels=labels, Data=text)
             identity = self._engine.post(f"/{self._kind}s/create", body)["ID"]
         if rolling:
-            self._forget(versions)
+            self._remove_old_versions(versions)
         return self._result(True, identity, name)
 
     def _is_current(self, stored: Dict[str, Any], labels: Dict[str, str]) -> bool:
@@ -130,7 +132,7 @@ class _Stored:
                 ) from None
         return str(args["data"]).encode("utf-8", "surrogateescape")
 
-    def _exact(self) -> List[Dict[str, Any]]:
+    def _exact_match(self) -> List[Dict[str, Any]]:
         stored = find_named(self._engine, self._kind + "s", self._name)
         return [stored] if stored and stored["Spec"]["Name"] == self._name else []
 
@@ -141,11 +143,11 @@ class _Stored:
         versions = [
             candidate
             for candidate in candidates
-            if candidate["Spec"]["Name"].startswith(prefix) and _number(candidate)
+            if candidate["Spec"]["Name"].startswith(prefix) and _version_number(candidate)
         ]
-        return sorted(versions, key=_number)
+        return sorted(versions, key=_version_number)
 
-    def _forget(self, versions: List[Dict[str, Any]]) -> None:
+    def _remove_old_versions(self, versions: List[Dict[str, Any]]) -> None:
         keep = self._task.args["versions_to_keep"]
         if keep < 0:
             return
@@ -170,7 +172,7 @@ class _Stored:
         return {"changed": changed, f"{self._kind}_id": identity, f"{self._kind}_name": name}
 
 
-def _number(stored: Dict[str, Any]) -> int:
+def _version_number(stored: Dict[str, Any]) -> int:
     """Return the number of a rolling version, or 0."""
     text = stored["Spec"]["Name"].rsplit("_v", 1)[-1]
     return int(text) if text.isdigit() else 0

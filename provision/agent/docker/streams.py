@@ -90,18 +90,18 @@ def frames(file: Any, terminal: bool) -> Iterator[Tuple[bool, bytes]]:
 
 def demultiplexed(data: bytes) -> bytes:
     """Return stdout and stderr interleaved, without the stream's frame headers."""
-    out = []
-    at = 0
-    while at + _FRAME.size <= len(data):
-        _, length = _FRAME.unpack_from(data, at)
-        at += _FRAME.size
-        out.append(data[at : at + length])
-        at += length
-    return b"".join(out)
+    chunks = []
+    offset = 0
+    while offset + _FRAME.size <= len(data):
+        _, length = _FRAME.unpack_from(data, offset)
+        offset += _FRAME.size
+        chunks.append(data[offset : offset + length])
+        offset += length
+    return b"".join(chunks)
 
 
 def download(engine: Engine, path: str, file: BinaryIO) -> None:
-    """Write the answer to a GET request to a file, whatever its size."""
+    """Stream the response to a GET request into a file."""
     from http.client import HTTPException
 
     connection, answer = engine.open("GET", path)

@@ -53,8 +53,8 @@ class Membership:
     def fits(self, token: str) -> bool:
         """Return whether a join token belongs to this node's swarm, as far as the node can tell."""
         parts = token.split("-")
-        own = authority_digest(os.path.join(self._certificates, "swarm-root-ca.crt"))
-        return own is None or len(parts) != 4 or parts[2] == own
+        ca_digest = authority_digest(os.path.join(self._certificates, "swarm-root-ca.crt"))
+        return ca_digest is None or len(parts) != 4 or parts[2] == ca_digest
 
     def trouble(self) -> ModuleFailed:
         """Return an error for a node whose membership is neither active nor inactive."""
@@ -75,7 +75,7 @@ def wait_active(engine: Engine, seconds: float) -> Membership:
     """Wait until a join has finished.
 
     Raises:
-        ModuleFailed: it has not finished within ``seconds``. The message contains the reason.
+        ModuleFailed: the join has not finished within ``seconds``. The message contains the reason.
     """
     deadline = time.monotonic() + seconds
     while True:
@@ -88,7 +88,7 @@ def wait_active(engine: Engine, seconds: float) -> Membership:
 
 
 def require_manager(engine: Engine) -> Membership:
-    """Raises ModuleFailed unless this node is an active manager."""
+    """Return the node's membership. Raises ModuleFailed unless the node is an active manager."""
     member = membership(engine)
     if member.manager and member.active:
         return member
@@ -119,8 +119,8 @@ def update_object(
         current = engine.get(path)
         version = current["Version"]["Index"]
         try:
-            versioned = dict(query or {}, version=version)
-            engine.request("POST", path + "/update", versioned, change(current), headers)
+            versioned_query = dict(query or {}, version=version)
+            engine.request("POST", path + "/update", versioned_query, change(current), headers)
             return
         except EngineError as error:
             if "out of sequence" not in error.reason or attempt == 4:
@@ -138,17 +138,17 @@ def find_node(engine: Engine, name: str) -> Optional[Dict[str, Any]]:
     for node in nodes:
         if node["ID"] == name:
             return node
-    same = [node for node in nodes if (node.get("Description") or {}).get("Hostname") == name]
-    if len(same) > 1:
-        listed = ", ".join(
+    matches = [node for node in nodes if (node.get("Description") or {}).get("Hostname") == name]
+    if len(matches) > 1:
+        descriptions = ", ".join(
             f"{node['ID']} ({node['Spec'].get('Role')}, {node['Status'].get('State')})"
-            for node in same
+            for node in matches
         )
         raise ModuleFailed(
-            f"{len(same)} nodes of the swarm are called {name}: {listed}; use the node's ID, and "
-            "remove stale nodes with docker_swarm state=remove"
+            f"{len(matches)} nodes of the swarm are called {name}: {descriptions}; use the node's "
+            "ID, and remove stale nodes with docker_swarm state=remove"
         )
-    return same[0] if same else None
+    return matches[0] if matches else None
 
 
 def find_named(engine: Engine, kind: str, name: str) -> Optional[Dict[str, Any]]:
@@ -166,7 +166,7 @@ _EXPLICIT_VERSION = 0xA0
 
 def swarm_of_certificate(path: str) -> Optional[str]:
     """Return the swarm's ID from a node certificate in PEM, or None if it is not readable."""
-    from ssl import PEM_cert_to_DER_cert  # takes 9 ms, and only nodes of a swarm need it
+    from ssl import PEM_cert_to_DER_cert  # deferred: the import takes 9 ms
 
     try:
         with open(path, encoding="ascii") as file:
@@ -216,15 +216,15 @@ def _first_certificate(text: str) -> str:
 
 def _items(data: bytes) -> List[Tuple[int, bytes]]:
     """Return the (tag, content) pairs of consecutive DER values."""
-    out = []
-    at = 0
-    while at < len(data):
-        tag, length = data[at], data[at + 1]
-        at += 2
+    items = []
+    offset = 0
+    while offset < len(data):
+        tag, length = data[offset], data[offset + 1]
+        offset += 2
         if length & 0x80:
             size = length & 0x7F
-            length = int.from_bytes(data[at : at + size], "big")
-            at += size
-        out.append((tag, data[at : at + length]))
-        at += length
-    return out
+            length = int.from_bytes(data[offset : offset + size], "big")
+            offset += size
+        items.append((tag, data[offset : offset + length]))
+        offset += length
+    return items

@@ -8,7 +8,7 @@ from typing import Any, Dict, List, Mapping, Optional, Tuple
 
 from provision.agent.docker.swarm import Membership
 
-# parameter -> its place in the Spec. Both use nanoseconds for durations.
+# Maps each parameter to its place in the Spec. Both use nanoseconds for durations.
 SETTINGS: Dict[str, Tuple[str, ...]] = {
     "name": ("Name",),
     "labels": ("Labels",),
@@ -33,7 +33,7 @@ _EMPTY_VALUES: Dict[str, Any] = {"labels": {}, "autolock_managers": False}
 
 def differences(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
     """Return the settings that differ: parameter -> (current, requested)."""
-    out = {}
+    changes = {}
     for param, path in SETTINGS.items():
         requested = _requested(param, args[param])
         if requested is None:
@@ -42,26 +42,26 @@ def differences(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, T
         if current is None:
             current = _EMPTY_VALUES.get(param, 0)
         if current != requested:
-            out[param] = (current, requested)
-    return out
+            changes[param] = (current, requested)
+    return changes
 
 
 def with_settings(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the Spec with the requested settings. Others are unchanged."""
-    out = copy.deepcopy(dict(spec))
+    new_spec = copy.deepcopy(dict(spec))
     rotating = "ca_force_rotate" in differences(spec, args) or not spec
     paths = dict(SETTINGS, **(WRITE_ONLY_SETTINGS if rotating else {}))
     for param, path in paths.items():
         requested = _requested(param, args[param])
         if requested is None:
             continue
-        place = out
+        parent = new_spec
         for step in path[:-1]:
-            if place.get(step) is None:
-                place[step] = {}
-            place = place[step]
-        place[path[-1]] = requested
-    return out
+            if parent.get(step) is None:
+                parent[step] = {}
+            parent = parent[step]
+        parent[path[-1]] = requested
+    return new_spec
 
 
 def _requested(param: str, value: Any) -> Any:
@@ -71,15 +71,15 @@ def _requested(param: str, value: Any) -> Any:
 
 
 def _read(spec: Mapping[str, Any], path: Tuple[str, ...]) -> Any:
-    place: Any = spec
+    value: Any = spec
     for step in path:
-        place = (place or {}).get(step)
-    return place
+        value = (value or {}).get(step)
+    return value
 
 
 def fixed_at_init(swarm: Mapping[str, Any], args: Mapping[str, Any]) -> List[str]:
     """Return a warning for each setting that differs but can only be set at initialization."""
-    out = []
+    warnings = []
     for param, key in (
         ("default_addr_pool", "DefaultAddrPool"),
         ("subnet_size", "SubnetSize"),
@@ -87,11 +87,11 @@ def fixed_at_init(swarm: Mapping[str, Any], args: Mapping[str, Any]) -> List[str
     ):
         current = swarm.get(key)
         if args[param] is not None and current is not None and current != args[param]:
-            out.append(
+            warnings.append(
                 f"{param} is {current}, not {args[param]}: "
                 "it can only be set when a swarm is created"
             )
-    return out
+    return warnings
 
 
 def other_address(member: Membership, requested: Optional[str]) -> List[str]:
@@ -105,15 +105,14 @@ def other_address(member: Membership, requested: Optional[str]) -> List[str]:
         return []
     if host == member.address:
         return []
-    fixed = "advertise_addr can only be set when a node creates or joins a swarm"
-    return [f"this node's address is {member.address}, not {host}: {fixed}"]
+    reason = "advertise_addr can only be set when a node creates or joins a swarm"
+    return [f"this node's address is {member.address}, not {host}: {reason}"]
 
 
 def other_swarm(member: Membership, args: Mapping[str, Any]) -> List[str]:
     """Return a warning if the join token does not belong to the node's swarm."""
     if member.fits(args["join_token"]):
         return []
-    other = "the join token belongs to another swarm or is older than the swarm's CA"
-    return [
-        f"this node is in swarm {member.cluster_id or '(unknown)'}, and {other}; it was not changed"
-    ]
+    reason = "the join token belongs to another swarm or is older than the swarm's CA"
+    swarm_id = member.cluster_id or "(unknown)"
+    return [f"this node is in swarm {swarm_id}, and {reason}; it was not changed"]

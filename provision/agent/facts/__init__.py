@@ -21,22 +21,22 @@ def collect(
     timeout: float = HELLO_TIMEOUT,
     local_facts: Optional[Any] = None,
 ) -> Dict[str, Any]:
-    """Return the facts of these collectors without prefix. Facts that cannot be read are omitted.
+    """Return the unprefixed facts of these collectors. Facts that cannot be read are omitted.
 
     Parameters:
         names: names from ``subsets.COLLECTORS``.
         timeout: seconds for the programs that some facts need.
-        local_facts: the value of ``local``. By default, it is collected if this needs no program,
-            and omitted otherwise.
+        local_facts: the value of ``local``. By default, local facts are collected only if none
+            of them is an executable.
     """
-    running = sources.Programs(timeout)
+    programs = sources.Programs(timeout)
     for collector in COLLECTORS.values():
         if collector.name in names:
-            running.start(collector.programs)
+            programs.start(collector.programs)
     facts: Dict[str, Any] = {}
     for collector in COLLECTORS.values():
         if collector.name in names and collector.name != "local":
-            facts.update(collector.collect(running))
+            facts.update(collector.collect(programs))
     if "local" in names:
         if local_facts is not None:
             facts["local"] = local_facts
@@ -46,5 +46,5 @@ def collect(
 
 
 def hello() -> Dict[str, Any]:
-    """Return the facts for the agent's first message. They lack ``local`` if it needs programs."""
+    """Return the facts for the agent's first message. Omit ``local`` if it needs programs."""
     return collect()

@@ -48,10 +48,10 @@ def collect() -> Dict[str, Any]:
     identity = release.get("ID", "linux")
     version = release.get("VERSION_ID", "")
     family = _family(identity, release.get("ID_LIKE", ""))
-    precise = _precise_version(identity, version)
+    precise_version = _precise_version(identity, version)
     facts: Dict[str, Any] = {
         "distribution": _name(identity),
-        "distribution_version": precise,
+        "distribution_version": precise_version,
         "distribution_major_version": version.split(".")[0],
         "distribution_release": _codename(release, family),
         "distribution_file_parsed": True,
@@ -62,13 +62,13 @@ def collect() -> Dict[str, Any]:
     if family == "RedHat":
         if os.path.exists("/etc/redhat-release"):
             facts["distribution_file_path"] = "/etc/redhat-release"
-    elif identity == "debian" and "." in precise:
-        facts["distribution_minor_version"] = precise.split(".")[1]
+    elif identity == "debian" and "." in precise_version:
+        facts["distribution_minor_version"] = precise_version.split(".")[1]
     return facts
 
 
 def lsb() -> Dict[str, Any]:
-    """Return what lsb_release reports, without running it, because it may not be installed."""
+    """Return the facts of lsb_release without running it, because it may not be installed."""
     release = _release()
     identity, version = release.get("ID", "linux"), release.get("VERSION_ID", "")
     return {

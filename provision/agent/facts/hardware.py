@@ -28,7 +28,7 @@ def load() -> Dict[str, Any]:
 
 
 def _processors() -> Dict[str, Any]:
-    described: List[str] = []
+    descriptions: List[str] = []
     sockets: Set[str] = set()
     cores: Set[Tuple[str, str]] = set()
     flags: List[str] = []
@@ -37,9 +37,9 @@ def _processors() -> Dict[str, Any]:
         key, _, value = (part.strip() for part in line.partition(":"))
         if key == "processor":
             count += 1
-            described.append(value)
+            descriptions.append(value)
         elif key in ("vendor_id", "model name", "cpu"):
-            described.append(value)
+            descriptions.append(value)
         elif key == "physical id":
             package = value
             sockets.add(value)
@@ -52,7 +52,7 @@ def _processors() -> Dict[str, Any]:
     per_package = max(1, len(cores) // packages) if cores else max(1, count // packages)
     return {
         "flags": flags,
-        "processor": described,
+        "processor": descriptions,
         "processor_count": packages,
         "processor_cores": per_package,
         "processor_threads_per_core": max(1, count // (per_package * packages)),

@@ -1,4 +1,4 @@
-"""``local``: the administrator's own facts in /etc/ansible/facts.d."""
+"""Collect ``local``, the administrator's own facts in /etc/ansible/facts.d."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ class Local(NamedTuple):
 
 
 def programs(directory: str = DIRECTORY) -> List[str]:
-    """Return the facts that are executable programs."""
+    """Return the paths of the fact files that are executable."""
     return [path for _, path in _files(directory) if os.access(path, os.X_OK)]
 
 
 def _files(directory: str) -> List[Tuple[str, str]]:
-    """Return the names and files of facts."""
+    """Return the name and path of each fact file."""
     try:
         names = sorted(name for name in os.listdir(directory) if name.endswith(".fact"))
     except OSError:
@@ -35,7 +35,7 @@ def _files(directory: str) -> List[Tuple[str, str]]:
 def collect(
     directory: str = DIRECTORY, run: Optional[Callable[[str], Tuple[int, str, str]]] = None
 ) -> Local:
-    """Return each ``NAME.fact``, JSON or INI, under its name. Invalid ones become a message.
+    """Parse each ``NAME.fact`` as JSON or INI. An invalid file's value is an error message.
 
     Parameters:
         run: runs an executable fact, and returns exit status, stdout and stderr. Without it, such
@@ -49,10 +49,10 @@ def collect(
         elif not os.access(path, os.X_OK):
             text = sources.read_text(path)
         elif run:
-            status, text, complaint = run(path)
+            status, text, stderr = run(path)
             if status != 0:
                 problem = "Failure executing fact script {}, rc {}: {}".format(
-                    path, status, complaint.strip()
+                    path, status, stderr.strip()
                 )
         else:
             continue

@@ -155,7 +155,7 @@ def _gateway6() -> Optional[Tuple[str, str]]:
 
 
 def resolver() -> Dict[str, Any]:
-    """``dns``: the content of /etc/resolv.conf."""
+    """Return the ``dns`` fact, which holds the settings of /etc/resolv.conf."""
     settings: Dict[str, Any] = {}
     for line in sources.read_lines("/etc/resolv.conf"):
         words = line.split()
@@ -223,7 +223,7 @@ def _dump(request: int, reply: int, body: bytes) -> List[bytes]:
         return []
 
 
-def _replies(link: socket.socket, requested: int) -> Iterator[bytes]:
+def _replies(link: socket.socket, reply_kind: int) -> Iterator[bytes]:
     while True:
         data = link.recv(65536)
         offset = 0
@@ -231,7 +231,7 @@ def _replies(link: socket.socket, requested: int) -> Iterator[bytes]:
             length, kind = _HEADER.unpack_from(data, offset)[:2]
             if kind in (NLMSG_DONE, NLMSG_ERROR) or length < _HEADER.size:
                 return
-            if kind == requested:
+            if kind == reply_kind:
                 yield data[offset + _HEADER.size : offset + length]
             offset += (length + 3) & ~3
 

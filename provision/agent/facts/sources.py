@@ -45,7 +45,7 @@ class Programs:
     """
 
     def __init__(self, timeout: float) -> None:
-        self._end = time.monotonic() + timeout
+        self._deadline = time.monotonic() + timeout
         self.timeout = timeout
         self._running: Dict[Command, "subprocess.Popen[bytes]"] = {}
 
@@ -69,13 +69,13 @@ class Programs:
 
     def answer(self, command: Command) -> str:
         """Return a program's output, or "" if it is not installed, failed, or took too long."""
-        running = self._running.pop(command, None)
-        if running is None:
+        process = self._running.pop(command, None)
+        if process is None:
             return ""
         try:
-            out, _ = running.communicate(timeout=max(0.01, self._end - time.monotonic()))
+            stdout, _ = process.communicate(timeout=max(0.01, self._deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
-            running.kill()
-            running.communicate()
+            process.kill()
+            process.communicate()
             return ""
-        return out.decode("utf-8", "replace") if running.returncode == 0 else ""
+        return stdout.decode("utf-8", "replace") if process.returncode == 0 else ""

@@ -89,7 +89,7 @@ def _device(name: str, links: Dict[str, Dict[str, List[str]]]) -> Dict[str, Any]
 
 
 def _is_partition(part: str, device: str) -> bool:
-    # Not a regular expression, because compiling one for each device took 4 ms.
+    # The device's name is not in the pattern, because compiling one pattern per device took 4 ms.
     return part.startswith(device) and re.fullmatch(r"p?\d+", part[len(device) :]) is not None
 
 
@@ -110,16 +110,16 @@ def _text(folder: str, name: str) -> Any:
 
 def _size(path: str) -> Dict[str, Any]:
     sectors = int(sources.read_text(path + "/size", "0") or 0)
-    logical = sources.read_text(path + "/queue/logical_block_size")
+    block_size = sources.read_text(path + "/queue/logical_block_size")
     return {
         "sectors": sectors,
-        "sectorsize": logical or _SECTOR,
+        "sectorsize": block_size or _SECTOR,
         "size": format_size(sectors * _SECTOR),
     }
 
 
 def format_size(size: float) -> str:
-    """Return bytes in the largest unit that gives at least 1, with two decimals."""
+    """Format a number of bytes with two decimals, in the largest unit that gives at least 1."""
     for power, unit in zip(range(len(_UNITS), 0, -1), _UNITS):
         if size >= 1024**power:
             return "{:.2f} {}".format(size / 1024.0**power, unit)
@@ -150,13 +150,13 @@ def mounted_file_systems(timeout: float) -> List[Dict[str, Any]]:
         timeout: seconds to wait for the sizes of all file systems, because an unavailable server
             never answers. Such an entry has a ``note`` instead of sizes.
     """
-    bound, uuids_by_device = _bind_mounts(), uuids()
+    bind_mounts, uuids_by_device = _bind_mounts(), uuids()
     entries = []
     for line in sources.read_lines(MOUNTS):
         device, mount, kind, options, dump, passno = (_unescape(part) for part in line.split()[:6])
         if not device.startswith("/") and ":/" not in device:
             continue
-        if mount in bound and "bind" not in options.split(","):
+        if mount in bind_mounts and "bind" not in options.split(","):
             options += ",bind"
         entries.append(
             {
@@ -179,17 +179,17 @@ def _bind_mounts() -> Set[str]:
     return {_unescape(row[4]) for row in rows if len(row) > 4 and row[3] != "/"}
 
 
-def _add_sizes(entries: List[Dict[str, Any]], end: float) -> None:
+def _add_sizes(entries: List[Dict[str, Any]], deadline: float) -> None:
     sizes: Dict[str, Dict[str, int]] = {}
     # Local disks answer at once. Other file systems may block forever, so threads query them.
-    waiting = [
+    threads = [
         _start_size_query(e["mount"], sizes) for e in entries if not e["device"].startswith("/dev/")
     ]
     for entry in entries:
         if entry["device"].startswith("/dev/"):
             entry.update(_sizes(entry["mount"]))
-    for thread in waiting:
-        thread.join(max(0.0, end - time.monotonic()))
+    for thread in threads:
+        thread.join(max(0.0, deadline - time.monotonic()))
     for entry in entries:
         if not entry["device"].startswith("/dev/"):
             entry.update(
@@ -235,13 +235,13 @@ LVM_COMMANDS = (_VGS, _LVS, _PVS)
 
 
 def lvm_volumes(programs: Programs) -> Union[str, Dict[str, Any]]:
-    """Return sizes in GiB as text, or "N/A" without permission."""
+    """Return the LVM facts with sizes in GiB, or "N/A" without root privileges or LVM."""
     output = {command: programs.answer(command) for command in LVM_COMMANDS}
     if os.geteuid() != 0 or not os.path.exists("/sbin/vgs"):
         return "N/A"
     groups: Dict[str, Any] = {}
-    for name, physical, logical, size, free in _rows(output[_VGS], 5):
-        groups[name] = {"size_g": size, "free_g": free, "num_lvs": logical, "num_pvs": physical}
+    for name, pv_count, lv_count, size, free in _rows(output[_VGS], 5):
+        groups[name] = {"size_g": size, "free_g": free, "num_lvs": lv_count, "num_pvs": pv_count}
         groups[name]["lvs"] = {}
     volumes = {}
     for group, name, size in _rows(output[_LVS], 3):

@@ -21,7 +21,7 @@ class Collector(NamedTuple):
     Parameters:
         collect: returns the facts. It may read the output of ``programs``.
         minimal: whether it belongs to ``min``.
-        also: further names for it.
+        also: other subset names that select it.
         needs: collectors that Ansible always runs with this one.
         programs: the programs to start in advance.
     """
@@ -145,13 +145,13 @@ _MINIMAL = frozenset(c.name for c in _ALL_COLLECTORS if c.minimal)
 def select_collectors(words: List[str]) -> Names:
     """Return the collectors that gather_subset selects.
 
-    The minimum is always included, unless ``!min`` is given. A name takes precedence over its
+    ``min`` is always included, unless ``!min`` is given. A name takes precedence over its
     negation. An unknown name can be negated: old playbooks exclude ``!any``.
 
     Raises:
         ModuleFailed: there is no such subset.
     """
-    named: Set[str] = set()
+    explicit_names: Set[str] = set()
     requested: Set[str] = set(_MINIMAL)
     unwanted: Set[str] = set()
     for word in words:
@@ -167,14 +167,14 @@ def select_collectors(words: List[str]) -> Names:
             requested.update(
                 _COLLECTOR_BY_SUBSET if name == "all" else _MINIMAL if name == "min" else [name]
             )
-            named.update([] if name in ("all", "min") else [name])
+            explicit_names.update([] if name in ("all", "min") else [name])
         elif name == "all":
             unwanted.update(set(_COLLECTOR_BY_SUBSET) - _MINIMAL)
         elif name == "min":
             unwanted.update(_MINIMAL)
         else:
             unwanted.update({name, *(COLLECTORS[name].also if name in COLLECTORS else ())})
-    names = {_COLLECTOR_BY_SUBSET[name] for name in requested - (unwanted - named)}
+    names = {_COLLECTOR_BY_SUBSET[name] for name in requested - (unwanted - explicit_names)}
     for name in list(names):
         names.update(COLLECTORS[name].needs)
     return frozenset(names)

@@ -75,37 +75,37 @@ def python() -> Dict[str, Any]:
 
 
 def kernel_command_line() -> Dict[str, Any]:
-    """``cmdline`` has the last value of each word, and ``proc_cmdline`` lists repeated ones."""
-    last: Dict[str, Any] = {}
-    every: Dict[str, Any] = {}
+    """Return ``cmdline`` with each option's last value, and ``proc_cmdline`` with all values."""
+    last_values: Dict[str, Any] = {}
+    all_values: Dict[str, Any] = {}
     for word in sources.read_text("/proc/cmdline").split():
         key, equals, value = word.partition("=")
-        last[key] = value if equals else True
-        if key in every and equals:
-            before = every[key]
-            every[key] = [*(before if isinstance(before, list) else [before]), value]
+        last_values[key] = value if equals else True
+        if key in all_values and equals:
+            before = all_values[key]
+            all_values[key] = [*(before if isinstance(before, list) else [before]), value]
         else:
-            every[key] = last[key]
-    return {"cmdline": last, "proc_cmdline": every}
+            all_values[key] = last_values[key]
+    return {"cmdline": last_values, "proc_cmdline": all_values}
 
 
 def chroot() -> Dict[str, Any]:
     """Return whether our root differs from that of process 1, as far as permissions allow."""
-    inside = "debian_chroot" in os.environ
+    is_chroot = "debian_chroot" in os.environ
     try:
-        inside = inside or not os.path.samestat(os.stat("/"), os.stat("/proc/1/root/."))
+        is_chroot = is_chroot or not os.path.samestat(os.stat("/"), os.stat("/proc/1/root/."))
     except OSError:
         pass
-    return {"is_chroot": inside}
+    return {"is_chroot": is_chroot}
 
 
 def environment() -> Dict[str, Any]:
     """Return the environment of the login, without the agent's locale."""
     words = (word.partition("=") for word in sources.read_text("/proc/self/environ").split("\0"))
-    given = {name: value for name, equals, value in words if equals}
-    if "PATH" in given:  # the agent adds folders that programs need
-        given["PATH"] = os.environ["PATH"]
-    return {"env": given or dict(os.environ)}
+    variables = {name: value for name, equals, value in words if equals}
+    if "PATH" in variables:  # the agent adds folders that programs need
+        variables["PATH"] = os.environ["PATH"]
+    return {"env": variables or dict(os.environ)}
 
 
 def user() -> Dict[str, Any]:
@@ -181,8 +181,8 @@ def service_manager() -> str:
         return "systemd"
     if os.path.isdir("/run/openrc"):
         return "openrc"
-    first = sources.read_text("/proc/1/comm")
-    return {"init": "sysvinit", "runit": "runit"}.get(first, first or "unknown")
+    init_name = sources.read_text("/proc/1/comm")
+    return {"init": "sysvinit", "runit": "runit"}.get(init_name, init_name or "unknown")
 
 
 def systemd(programs: Programs) -> Dict[str, Any]:
@@ -214,12 +214,12 @@ def _selinux() -> Dict[str, Any]:
     if not os.path.exists("/sys/fs/selinux/enforce"):
         return {"status": "disabled"}
     mode = "enforcing" if sources.read_text("/sys/fs/selinux/enforce") == "1" else "permissive"
-    configured = sources.read_assignments("/etc/selinux/config")
+    config = sources.read_assignments("/etc/selinux/config")
     return {
         "status": "enabled",
         "mode": mode,
-        "config_mode": configured.get("SELINUX", "unknown"),
-        "type": configured.get("SELINUXTYPE", "unknown"),
+        "config_mode": config.get("SELINUX", "unknown"),
+        "type": config.get("SELINUXTYPE", "unknown"),
         "policyvers": sources.read_text("/sys/fs/selinux/policyvers"),
     }
 

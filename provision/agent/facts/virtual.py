@@ -76,7 +76,7 @@ def _containers() -> List[str]:
     types = []
     cgroups = sources.read_text("/proc/1/cgroup")
     types += _matching(_CGROUPS, cgroups)
-    # Only root can read this. A container's manager sets it for process 1.
+    # A container manager sets $container for process 1. Only root can read that environment.
     for entry in sources.read_text("/proc/1/environ").split("\0"):
         name = entry[len("container=") :] if entry.startswith("container=") else ""
         if name:
@@ -108,8 +108,8 @@ def _machines() -> List[str]:
     }
     types = [
         name
-        for file, whole, beginnings, name in _FIRMWARE
-        if values[file] in whole or values[file].startswith(beginnings)
+        for file, exact_values, prefixes, name in _FIRMWARE
+        if values[file] in exact_values or values[file].startswith(prefixes)
     ]
     types += _matching(_PROCESSORS, sources.read_text("/proc/cpuinfo")[:8192])
     modules = {line.split(" ", 1)[0] for line in sources.read_lines("/proc/modules")}

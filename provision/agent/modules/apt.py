@@ -88,7 +88,12 @@ SPEC = Spec(
             aliases=("allow-unauthenticated",),
         ),
         Param("allow_change_held_packages", "Change held packages.", type="bool", default=False),
-        Param("force", "Set the three parameters above.", type="bool", default=False),
+        Param(
+            "force",
+            "Implies allow_downgrade, allow_unauthenticated and allow_change_held_packages.",
+            type="bool",
+            default=False,
+        ),
         Param(
             "dpkg_options",
             "Options for dpkg, separated by commas, without dashes.",
@@ -259,7 +264,7 @@ def _finish(
     before: Dict[str, str],
     simulated: List[aptget.Planned],
 ) -> None:
-    """Find out what has changed from dpkg's records, or from apt's plan in check mode."""
+    """Add the changes to the result, using dpkg's records or, in check mode, apt's plan."""
     if task.check:
         old = [f"{step.name} {step.old}" for step in simulated if step.old]
         new = [f"{step.name} {step.new}" for step in simulated if step.new]
@@ -267,10 +272,10 @@ def _finish(
     else:
         after = _snapshot()
         names = sorted(set(before) | set(after))
-        differ = [name for name in names if before.get(name) != after.get(name)]
-        old = [f"{name} {before[name]}" for name in differ if name in before]
-        new = [f"{name} {after[name]}" for name in differ if name in after]
-        result["changed"] = result["changed"] or bool(differ)
+        changed_names = [name for name in names if before.get(name) != after.get(name)]
+        old = [f"{name} {before[name]}" for name in changed_names if name in before]
+        new = [f"{name} {after[name]}" for name in changed_names if name in after]
+        result["changed"] = result["changed"] or bool(changed_names)
     if task.diff and (old or new):
         result["diff"] = {
             "before": "".join(line + "\n" for line in old),

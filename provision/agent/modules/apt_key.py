@@ -78,7 +78,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _trusted(task: ModuleTask) -> List[str]:
-    """Return the IDs of all keys that apt trusts. apt-key takes seconds to list them."""
+    """Return the IDs of all keys that apt trusts, without apt-key, which takes seconds."""
     paths = [task.args["keyring"] or "/etc/apt/trusted.gpg"]
     if not task.args["keyring"]:
         paths += sorted(glob.glob("/etc/apt/trusted.gpg.d/*.[ag][sp][cg]"))

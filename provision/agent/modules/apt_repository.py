@@ -33,14 +33,14 @@ SPEC = Spec(
         Param(
             "update_cache_retry_max_delay", "The longest pause in seconds.", type="int", default=12
         ),
-        Param("validate_certs", "Check the certificates of downloads.", type="bool", default=True),
+        Param("validate_certs", "Has no effect.", type="bool", default=True),
         Param("install_python_apt", "Has no effect.", type="bool", default=True),
     ),
     diff=True,
     returns=(
         ("repo", "the line"),
-        ("sources_added", "files made"),
-        ("sources_removed", "files removed"),
+        ("sources_added", "the files that were created"),
+        ("sources_removed", "the files that were removed"),
     ),
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/apt_repository_module.html",
 )
@@ -137,8 +137,8 @@ def _edit(task: ModuleTask, before: Dict[str, str], requested: Source) -> Dict[s
 
 
 def _file_name(source: Source) -> str:
-    plain = re.sub(r"^\w+://(?:[^@/]*@)?", "", source.uri)
-    words = [plain, source.suite]
+    location = re.sub(r"^\w+://(?:[^@/]*@)?", "", source.uri)
+    words = [location, source.suite]
     return re.sub(r"[^A-Za-z0-9.]+", "_", "_".join(words)).strip("_").replace(".", "_")
 
 

@@ -57,7 +57,7 @@ SPEC = Spec(
     returns=(
         ("dest", "the archive"),
         ("dest_state", "archive, compress, incomplete (something was missing) or absent"),
-        ("state", "file or absent: what is at dest"),
+        ("state", "the state of dest: file or absent"),
         ("archived", "the archived paths"),
         ("missing", "the paths that do not exist"),
         ("arcroot", "the folder that names in the archive are relative to"),
@@ -77,13 +77,13 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     included = [path for path in paths if path not in excluded]
     existing = [path for path in included if os.path.lexists(path)]
     missing = [path for path in included if not os.path.lexists(path)]
-    single = (
+    is_single_file = (
         not args["force_archive"]
         and len(paths) == 1
         and not _is_pattern(args["path"][0])
         and not os.path.isdir(paths[0])
     )
-    dest = _destination(task, paths, single)
+    dest = _destination(task, paths, is_single_file)
     root = _root(paths)
     result: Dict[str, Any] = {
         "changed": False,
@@ -103,22 +103,22 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         # An earlier run has removed the files, so the archive is their only copy.
         result["changed"] = permissions.apply(dest, args, task.check).changed
         return {**file_info.describe(dest), **result, "dest_state": "archive"}
-    folders = args["format"] != "zip"
-    result["archived"] = [path for path, _ in members if folders or not os.path.isdir(path)]
+    include_folders = args["format"] != "zip"
+    result["archived"] = [path for path, _ in members if include_folders or not os.path.isdir(path)]
     kind = "incomplete" if missing else "archive"
-    if single and args["format"] not in ("tar", "zip"):
+    if is_single_file and args["format"] not in ("tar", "zip"):
         kind = "compress"
     files.existing_parent(task, dest)
-    result["changed"] = _write(task, dest, members, single)
+    result["changed"] = _write(task, dest, members, is_single_file)
     if args["remove"]:
         result["changed"] = True
         archived = {path for path, _ in members}
         _remove(task, existing, archived.union(filter(os.path.isdir, existing)))
-    described = file_info.describe(dest)
+    description = file_info.describe(dest)
     if not task.check and os.path.exists(dest):
         result["changed"] |= permissions.apply(dest, args, False).changed
-        described = file_info.describe(dest)
-    return {**described, **result, "dest_state": kind}
+        description = file_info.describe(dest)
+    return {**description, **result, "dest_state": kind}
 
 
 def _is_pattern(path: str) -> bool:
@@ -129,13 +129,13 @@ def _is_folder(path: str) -> bool:
     return os.path.isdir(path) and not os.path.islink(path)
 
 
-def _expanded(given: List[str]) -> List[str]:
+def _expanded(patterns: List[str]) -> List[str]:
     """Return the paths, with patterns replaced by their matches."""
-    out: List[str] = []
-    for path in given:
+    expanded_paths: List[str] = []
+    for path in patterns:
         paths = sorted(glob.glob(path)) if _is_pattern(path) else [path]
-        out += paths
-    return list(dict.fromkeys(out))
+        expanded_paths += paths
+    return list(dict.fromkeys(expanded_paths))
 
 
 def _destination(task: ModuleTask, paths: List[str], single: bool) -> str:
@@ -161,18 +161,18 @@ def _root(paths: List[str]) -> str:
 
 def _members(paths: List[str], root: str, dest: str, patterns: List[str]) -> List[Tuple[str, str]]:
     """Return (path, name in the archive). Folders precede their content. Excludes ``dest``."""
-    out: List[Tuple[str, str]] = []
+    members: List[Tuple[str, str]] = []
 
-    def unwanted(path: str) -> bool:
+    def is_excluded(path: str) -> bool:
         name = os.path.relpath(path, root)
         same_name = os.path.basename(path) == os.path.basename(dest)
         is_dest = same_name and os.path.realpath(path) == os.path.realpath(dest)
         return is_dest or any(fnmatch.fnmatch(name, pattern) for pattern in patterns)
 
     def add(path: str) -> None:
-        if unwanted(path):
+        if is_excluded(path):
             return
-        out.append((path, os.path.relpath(path, root)))
+        members.append((path, os.path.relpath(path, root)))
         if _is_folder(path):
             add_content(path)
 
@@ -186,7 +186,7 @@ def _members(paths: List[str], root: str, dest: str, patterns: List[str]) -> Lis
             add_content(path)
         else:
             add(path)
-    return list(dict.fromkeys(out))
+    return list(dict.fromkeys(members))
 
 
 def _write(task: ModuleTask, dest: str, members: List[Tuple[str, str]], single: bool) -> bool:
@@ -195,7 +195,7 @@ def _write(task: ModuleTask, dest: str, members: List[Tuple[str, str]], single: 
         return True
     try:
         with safe_path.pinned_name(dest) as name:
-            # Use the final name in a temporary folder, because gzip stores it in its header.
+            # Use the final name in a temporary folder, because gzip stores the name in its header.
             folder = tempfile.mkdtemp(prefix=".provision-", dir=os.path.dirname(name))
             try:
                 with safe_path.pinned_name(f"{folder}/{os.path.basename(dest)}") as temporary:
@@ -213,10 +213,10 @@ def _replace(
         archives.compress(members[0][0], temporary, task.args["format"])
     else:
         archives.write_archive(members, temporary, task.args["format"])
-    same = os.path.isfile(dest) and archives.contents(temporary) == archives.contents(dest)
-    if not same and not task.check:
+    is_unchanged = os.path.isfile(dest) and archives.contents(temporary) == archives.contents(dest)
+    if not is_unchanged and not task.check:
         permissions.replace(dest, temporary, task.args)
-    return not same
+    return not is_unchanged
 
 
 def _remove(task: ModuleTask, paths: List[str], archived: Set[str]) -> None:

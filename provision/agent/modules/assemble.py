@@ -72,14 +72,14 @@ def fragment_names(names: Iterable[str], pattern: Optional[str], no_hidden: bool
 
 def join_fragments(fragments: Iterable[bytes], delimiter: Optional[str]) -> bytes:
     """Join the fragments. Each begins on a new line."""
-    between = (delimiter or "").encode().decode("unicode-escape").encode()
-    out: List[bytes] = []
+    separator = (delimiter or "").encode().decode("unicode-escape").encode()
+    parts: List[bytes] = []
     for fragment in fragments:
-        if out and not out[-1].endswith(b"\n"):
-            out.append(b"\n")
-        if out and between:
-            out.append(between)
-            if not between.endswith(b"\n"):
-                out.append(b"\n")
-        out.append(fragment)
-    return b"".join(out)
+        if parts and not parts[-1].endswith(b"\n"):
+            parts.append(b"\n")
+        if parts and separator:
+            parts.append(separator)
+            if not separator.endswith(b"\n"):
+                parts.append(b"\n")
+        parts.append(fragment)
+    return b"".join(parts)

@@ -92,10 +92,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     )
     result: Dict[str, Any] = {"changed": False, "user": args["user"], "key": args["key"]}
     # Like Ansible, accept unreadable keys, because roles use them as placeholders in examples.
-    useless = [key for key in requested if not key.readable] if present else []
-    if useless:
+    unreadable_keys = [key for key in requested if not key.readable] if present else []
+    if unreadable_keys:
         text = "sshd cannot read this key, so nobody can log in with it: {}"
-        result["warnings"] = [text.format(key.line[:60]) for key in useless]
+        result["warnings"] = [text.format(key.line[:60]) for key in unreadable_keys]
     if path is None or (account is None and not task.check):
         if task.check:
             # An earlier task would have created the user.

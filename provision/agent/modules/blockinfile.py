@@ -95,16 +95,15 @@ def _insertion(task: ModuleTask, lines: List[str]) -> int:
         expression = re.compile(pattern)
     except re.error as error:
         raise task.fail(f"'{pattern}' is not a regular expression: {error}") from None
-    ends: List[int] = []
-    if (
-        expression.flags & re.MULTILINE
-    ):  # (?m): the pattern can span lines, and its first match counts
+    matching_lines: List[int] = []
+    if expression.flags & re.MULTILINE:
+        # With (?m), the pattern can span lines, and its first match counts.
         text = "".join(lines)
         match = expression.search(text)
         if match:
-            ends = [text.count("\n", 0, match.end() if before is None else match.start())]
+            matching_lines = [text.count("\n", 0, match.end() if before is None else match.start())]
     else:
-        ends = [i for i, line in enumerate(lines) if expression.search(line)]
-    if not ends:
+        matching_lines = [i for i, line in enumerate(lines) if expression.search(line)]
+    if not matching_lines:
         return len(lines)
-    return ends[-1] if before is not None else ends[-1] + 1
+    return matching_lines[-1] if before is not None else matching_lines[-1] + 1

@@ -1,4 +1,4 @@
-"""Run a program without a shell. Also contains the parts that ``shell`` shares."""
+"""Run a program without a shell. The ``shell`` module shares parts of this file."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def run_command(
         original: the command before variables were expanded.
 
     Raises:
-        ModuleFailed: it cannot be started, or it failed.
+        ModuleFailed: the command cannot be started, or it failed.
     """
     args = task.args
     # Skipped commands have the same keys, so that `when: r.rc == 0` works after a skip.
@@ -71,17 +71,17 @@ def run_command(
             result["rc"] = None
             raise task.fail(f"Unable to change directory to {chdir}: it does not exist", **result)
         chdir = None
-    reason = _not_needed(args, chdir)
+    reason = _skip_reason(args, chdir)
     if reason:
         pattern, finding = reason
-        would = "Would" if task.check else "Did"
-        result["msg"] = f"{would} not run command since '{pattern}' {finding}"
+        verb = "Would" if task.check else "Did"
+        result["msg"] = f"{verb} not run command since '{pattern}' {finding}"
         result["stdout"] = f"skipped, since {pattern} {finding}"
     elif task.check:
         result["msg"] = "Command would have run if not in check mode"
-        decided = args["creates"] is not None or args["removes"] is not None
-        result["changed"] = decided
-        if not decided:
+        has_condition = args["creates"] is not None or args["removes"] is not None
+        result["changed"] = has_condition
+        if not has_condition:
             result.update(skipped=True, failed=False)
     else:
         _execute(task, command, executable, chdir, result)
@@ -93,13 +93,13 @@ def run_command(
     return result
 
 
-def _not_needed(args: Dict[str, Any], chdir: Optional[str]) -> Optional[Tuple[str, str]]:
-    for name, unwanted in (("creates", True), ("removes", False)):
+def _skip_reason(args: Dict[str, Any], chdir: Optional[str]) -> Optional[Tuple[str, str]]:
+    for name, skip_if_exists in (("creates", True), ("removes", False)):
         pattern = args[name]
         if pattern is None:
             continue
         exists = bool(glob.glob(os.path.join(chdir or "", pattern)))
-        if exists == unwanted:
+        if exists == skip_if_exists:
             return pattern, "exists" if exists else "does not exist"
     return None
 

@@ -93,7 +93,7 @@ def _service(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
     checks = []
     if _has_check_type(args):
         checks.append(_service_check(task, identity))
-        # A check cannot be compared without its service.
+        # The check refers to the service, so it is registered after the service.
         if check_differs(consul, args["host"], checks[0]):
             changed = True
             if not task.check:
@@ -111,24 +111,24 @@ def _service(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
 def _definition(
     args: Dict[str, Any], identity: str, current: Optional[Dict[str, Any]]
 ) -> Dict[str, Any]:
-    given = {
+    requested = {
         "ID": identity,
         "Name": args["service_name"],
         "Port": args["service_port"],
         "Address": args["service_address"],
         "Tags": args["tags"],
     }
-    # A registration replaces the previous one.
+    # A registration replaces the previous one, so repeat the settings that the task omits.
     existing = {
         key: current[key]
         for key in ("Port", "Address", "Tags", "Meta", "Weights")
         if current and current.get(key)
     }
-    return dict(existing, **{key: value for key, value in given.items() if value is not None})
+    return dict(existing, **{key: value for key, value in requested.items() if value is not None})
 
 
 def _has_check_type(args: Dict[str, Any]) -> bool:
-    return any(args[way] for way in ("script", *EXCLUSIVE_CHECK_TYPES))
+    return any(args[check_type] for check_type in ("script", *EXCLUSIVE_CHECK_TYPES))
 
 
 def _service_check(task: ModuleTask, service: str) -> Dict[str, Any]:
@@ -157,7 +157,7 @@ def _check(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
     changed = check_differs(consul, args["host"], requested)
     if changed and not task.check:
         register_check(consul, requested)
-    out = {"changed": changed, "check_id": identity, "check_name": args["check_name"]}
+    result = {"changed": changed, "check_id": identity, "check_name": args["check_name"]}
     for param in ("script", "interval", "ttl", "tcp", "http", "timeout", "service_id"):
-        out[param] = args[param]
-    return out
+        result[param] = args[param]
+    return result

@@ -59,7 +59,7 @@ SPEC = Spec(
     ),
     source="https://developer.hashicorp.com/consul/api-docs/agent/service",
 )
-# key in a registration -> key in Consul's description
+# Maps a key in a registration to its name in Consul's description.
 _DESCRIBED_KEYS = {"Name": "Service"}
 _KEPT_KEYS = ("Tags", "Meta", "Port", "Address")
 
@@ -74,9 +74,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             deregister_service(consul, identity)
         return registration_result(task, "service", "remove" if current else None, current, None)
     requested = _requested_definition(args, identity)
-    if current is not None and not _differing(current, requested):
+    if current is not None and not _differences(current, requested):
         return registration_result(task, "service", None, current, current)
-    # A registration replaces the previous one.
+    # A registration replaces the previous one, so repeat the settings that the task omits.
     kept_settings = {key: current[key] for key in _KEPT_KEYS if current.get(key)} if current else {}
     definition = dict(kept_settings, **requested)
     operation = "update" if current else "create"
@@ -88,7 +88,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _requested_definition(args: Mapping[str, Any], identity: str) -> Dict[str, Any]:
     meta = args["meta"]
-    out = {
+    definition = {
         "ID": identity,
         "Name": args["name"],
         "Port": args["service_port"],
@@ -100,13 +100,13 @@ def _requested_definition(args: Mapping[str, Any], identity: str) -> Dict[str, A
         "EnableTagOverride": args["enable_tag_override"],
         "Weights": {"Passing": args["weights"]["passing"], "Warning": args["weights"]["warning"]},
     }
-    return {key: value for key, value in out.items() if value is not None}
+    return {key: value for key, value in definition.items() if value is not None}
 
 
-def _differing(
+def _differences(
     current: Mapping[str, Any], requested: Mapping[str, Any]
 ) -> Dict[str, Tuple[Any, Any]]:
-    out = {}
+    differences = {}
     for key, value in requested.items():
         current_value = current.get(_DESCRIBED_KEYS.get(key, key))
         if key == "Tags":
@@ -114,5 +114,5 @@ def _differing(
         else:
             is_same = current_value == value
         if not is_same and (current_value or value):
-            out[key] = (current_value, value)
-    return out
+            differences[key] = (current_value, value)
+    return differences

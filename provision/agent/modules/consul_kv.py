@@ -76,7 +76,7 @@ class _Key:
         self._recurse = bool(args["recurse"])
 
     def read(self) -> Answer:
-        # "consistent", so that a task sees what earlier tasks wrote through another server
+        # A consistent read sees what earlier tasks wrote through another server.
         query = {"dc": self._datacenter, "recurse": self._recurse, "consistent": True}
         answer = self._consul.find(self._path, query)
         entries = [_entry(entry) for entry in answer.data or ()]
@@ -103,9 +103,9 @@ def _present(task: ModuleTask, key: _Key) -> Dict[str, Any]:
     same_flags = flags is None or current.get("Flags") == flags
     if current and current["Value"] == args["value"] and same_flags:
         return _result(task, answer, False)
-    refused = _refused(task, current)
-    if refused:
-        return dict(_result(task, answer, False), msg=refused)
+    conflict = _cas_conflict(task, current)
+    if conflict:
+        return dict(_result(task, answer, False), msg=conflict)
     if not task.check:
         # Consul resets flags that are omitted from a write.
         new_flags = flags if flags is not None else current.get("Flags") or None
@@ -116,7 +116,7 @@ def _present(task: ModuleTask, key: _Key) -> Dict[str, Any]:
     return _written_result(task, key, answer)
 
 
-def _refused(task: ModuleTask, current: Dict[str, Any]) -> Optional[str]:
+def _cas_conflict(task: ModuleTask, current: Dict[str, Any]) -> Optional[str]:
     """Return why cas prevents the write. This is not a failure: cas=0 means "if missing"."""
     if task.args["cas"] is None:
         return None
@@ -130,12 +130,12 @@ def _lock(task: ModuleTask, key: _Key) -> Dict[str, Any]:
     args = task.args
     answer = key.read()
     current = answer.data or {}
-    holds = current.get("Session") == args["session"]
+    holds_lock = current.get("Session") == args["session"]
     acquire = args["state"] == "acquire"
-    same = current.get("Value") == args["value"]
-    if (acquire and holds and same) or (not acquire and not holds):
+    same_value = current.get("Value") == args["value"]
+    if (acquire and holds_lock and same_value) or (not acquire and not holds_lock):
         return _result(task, answer, False)
-    if acquire and current.get("Session") and not holds:
+    if acquire and current.get("Session") and not holds_lock:
         raise task.fail(
             f"{args['key']} is held by another session, {current['Session']}", data=current
         )

@@ -33,7 +33,7 @@ SPEC = Spec(
         ),
         Param(
             "delay",
-            "Seconds after the session's end in which its keys cannot be locked.",
+            "Seconds for which its keys cannot be locked after the session ends.",
             type="int",
             default=15,
         ),
@@ -92,18 +92,18 @@ def _info(task: ModuleTask, consul: Consul) -> List[Dict[str, Any]]:
 
 
 def _absent(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
-    identity = task.args["id"]
+    session_id = task.args["id"]
     sessions = _info(task, consul)
     if sessions and not task.check:
-        path = "/session/destroy/" + quote(identity, safe="")
+        path = "/session/destroy/" + quote(session_id, safe="")
         consul.put(path, None, {"dc": task.args["datacenter"]})
-    return {"changed": bool(sessions), "session_id": identity}
+    return {"changed": bool(sessions), "session_id": session_id}
 
 
 def _present(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
     args = task.args
     existing = _matching_session(task, consul)
-    identity = existing["ID"] if existing else None
+    session_id = existing["ID"] if existing else None
     if existing is None and not task.check:
         body: Dict[str, Any] = {
             "Name": args["name"],
@@ -113,12 +113,12 @@ def _present(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
             "TTL": f"{args['ttl']}s" if args["ttl"] else None,
             "Checks": args["checks"],
         }
-        given = {key: value for key, value in body.items() if value is not None}
-        created = consul.put("/session/create", given, {"dc": args["datacenter"]}).data
-        identity = created["ID"]
+        set_fields = {key: value for key, value in body.items() if value is not None}
+        created = consul.put("/session/create", set_fields, {"dc": args["datacenter"]}).data
+        session_id = created["ID"]
     return {
         "changed": existing is None,
-        "session_id": identity,
+        "session_id": session_id,
         **{key: args[key] for key in ("name", "behavior", "delay", "checks", "node")},
     }
 

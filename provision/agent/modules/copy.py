@@ -80,7 +80,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if args["files"]:
         return _copy_batch(task)
     if args["remote_src"] and args["content"] is None:
-        return _remote(task)
+        return _copy_remote_src(task)
     content: Union[bytes, IncomingContent, None] = None
     if args["content"] is not None:
         content = args["content"].encode("utf-8", "surrogateescape")
@@ -104,7 +104,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _verified(task: ModuleTask, content: IncomingContent, checksum: str) -> Iterator[bytes]:
-    """Yield content as it arrives. Raises ModuleFailed at its end if the checksum is wrong."""
+    """Yield content as it arrives, then raise ModuleFailed if the checksum is wrong."""
     import hashlib
 
     digest = hashlib.sha1()
@@ -123,9 +123,9 @@ def _copy_batch(task: ModuleTask) -> Dict[str, Any]:
     """Copy several files. The result only contains those that changed or failed."""
     results = []
     start = 0
-    for given in task.args["files"]:
-        end = start + given["size"]
-        args = dict(task.args, files=None, **given)
+    for file_args in task.args["files"]:
+        end = start + file_args["size"]
+        args = dict(task.args, files=None, **file_args)
         content = task.blob[start:end]
         start = end
         if _is_up_to_date(args, content):
@@ -153,15 +153,15 @@ def _is_up_to_date(args: Dict[str, Any], content: bytes) -> bool:
             return False
         handle = os.open(dest, os.O_RDONLY)
         try:
-            same = os.read(handle, len(content) + 1) == content
+            same_content = os.read(handle, len(content) + 1) == content
         finally:
             os.close(handle)
-        return same and not permissions.apply(dest, args, check=True).changed
+        return same_content and not permissions.apply(dest, args, check=True).changed
     except (OSError, ModuleFailed):
         return False  # ``run`` reports the error
 
 
-def _remote(task: ModuleTask) -> Dict[str, Any]:
+def _copy_remote_src(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     src = args["src"]
     if src is None:
@@ -180,18 +180,18 @@ def _remote(task: ModuleTask) -> Dict[str, Any]:
     if args["checksum"] and args["checksum"] != checksum:
         raise task.fail(f"the SHA-1 of {src} is {checksum}, not {args['checksum']}")
     dest = _destination(task, os.path.basename(src))
-    same = os.path.exists(dest) and os.path.samefile(src, dest)
-    return put(task, dest, checksum, None if same else src, src)
+    same_file = os.path.exists(dest) and os.path.samefile(src, dest)
+    return put(task, dest, checksum, None if same_file else src, src)
 
 
 def _destination(task: ModuleTask, name: Optional[str]) -> str:
     """Return the file that dest names, and create dest as a folder if it ends with /."""
     dest: str = task.args["dest"]
-    folder = dest.endswith("/")
-    if folder or os.path.isdir(dest):
+    ends_with_slash = dest.endswith("/")
+    if ends_with_slash or os.path.isdir(dest):
         if not name:
             raise task.fail(f"dest {dest} is a directory; with content, dest must name a file")
-        if folder and not os.path.isdir(dest) and not task.check:
+        if ends_with_slash and not os.path.isdir(dest) and not task.check:
             permissions.make_directories(task, dest)
         dest = os.path.join(dest, name)
     # A link without a target is replaced, because it cannot be followed.
@@ -214,7 +214,7 @@ def put(
         source: the origin of the content, for the result.
 
     Raises:
-        ModuleFailed: it cannot be written.
+        ModuleFailed: the file cannot be written.
     """
     args = task.args
     exists = os.path.isfile(dest)
@@ -230,8 +230,8 @@ def put(
     if exists and not args["force"]:
         return {"changed": False, "dest": dest, "src": source, "msg": "file already exists"}
     replaced_link = os.path.islink(dest)
-    present = exists and not replaced_link and _has_content(dest, checksum, args.get("size"))
-    if present:
+    same_content = exists and not replaced_link and _has_content(dest, checksum, args.get("size"))
+    if same_content:
         change = permissions.apply(dest, args, task.check)
         result["changed"] = change.changed
         if task.diff and change.changed:
@@ -248,7 +248,7 @@ def put(
     if task.diff:
         after = content if isinstance(content, bytes) else files.read_bytes(content)
         result["diff"] = files.content_diff(dest, before, after, source)
-    if not isinstance(content, IncomingContent):  # the controller adds it for content that it sends
+    if not isinstance(content, IncomingContent):  # the controller adds md5sum for sent content
         result["md5sum"] = files.md5sum(content)
     if task.check or not parent:
         return dict(result, **file_info.describe(dest))
@@ -271,30 +271,30 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
     """Copy ``src`` on the node into ``dest``, or only its content if ``src`` ends with /.
 
     Raises:
-        ModuleFailed: something cannot be read or written.
+        ModuleFailed: a file cannot be read or written.
     """
     root = dest if src.endswith("/") else os.path.join(dest, os.path.basename(src))
     if os.path.lexists(dest) and not os.path.isdir(dest):
         raise task.fail(f"cannot copy the directory {src} over {dest}, which is not a directory")
-    changed: List[str] = []
+    changed_paths: List[str] = []
     for folder, directories, names in os.walk(src.rstrip("/") or "/"):
         relative = os.path.relpath(folder, src)
         target = os.path.normpath(os.path.join(root, relative))
         if not os.path.isdir(target):
-            changed.append(target)
+            changed_paths.append(target)
             if not task.check:
                 permissions.make_directories(task, target)
         # os.walk lists links to directories as directories, but does not descend into them.
         links = [name for name in directories if os.path.islink(os.path.join(folder, name))]
         for name in names + links:
-            if _copy_one(task, os.path.join(folder, name), os.path.join(target, name)):
-                changed.append(os.path.join(target, name))
-    result: Dict[str, Any] = {"changed": bool(changed), "src": src, "dest": dest}
+            if _copy_entry(task, os.path.join(folder, name), os.path.join(target, name)):
+                changed_paths.append(os.path.join(target, name))
+    result: Dict[str, Any] = {"changed": bool(changed_paths), "src": src, "dest": dest}
     result.update(checksum=None, md5sum=None)
     return dict(result, **file_info.describe(dest))
 
 
-def _copy_one(task: ModuleTask, src: str, dest: str) -> bool:
+def _copy_entry(task: ModuleTask, src: str, dest: str) -> bool:
     if os.path.islink(src) and not task.args["local_follow"]:
         target = os.readlink(src)
         if os.path.islink(dest) and os.readlink(dest) == target:

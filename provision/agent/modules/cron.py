@@ -86,7 +86,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _backup(text: str) -> str:
-    """Back up to another folder, because cron would also read a copy in the same one."""
+    """Write a backup to the temporary folder, because cron would read a copy in /etc/cron.d."""
     handle, path = tempfile.mkstemp(prefix="crontab")
     with os.fdopen(handle, "w") as file:
         file.write(text)
@@ -125,25 +125,25 @@ def _write(task: ModuleTask, path: Optional[str], before: str, after: str) -> No
 
 def _edit_job(args: Dict[str, Any], lines: List[str], with_user: bool) -> List[str]:
     mark = _NAME_PREFIX + args["name"]
-    job = _job(args, with_user) if args["state"] == "present" else None
-    out: List[str] = []
+    job = _job_line(args, with_user) if args["state"] == "present" else None
+    new_lines: List[str] = []
     placed = False
     index = 0
     while index < len(lines):
         if lines[index] != mark:
-            out.append(lines[index])
+            new_lines.append(lines[index])
             index += 1
             continue
         index += 2
         if job is not None and not placed:
-            out += [mark, job]
+            new_lines += [mark, job]
             placed = True
     if job is not None and not placed:
-        out += [mark, job]
-    return out
+        new_lines += [mark, job]
+    return new_lines
 
 
-def _job(args: Dict[str, Any], with_user: bool) -> str:
+def _job_line(args: Dict[str, Any], with_user: bool) -> str:
     if args["special_time"]:
         when = "@" + args["special_time"]
     else:
@@ -155,22 +155,22 @@ def _job(args: Dict[str, Any], with_user: bool) -> str:
 def _edit_variable(task: ModuleTask, lines: List[str]) -> List[str]:
     args = task.args
     variable = f'{args["name"]}="{args["job"]}"' if args["state"] == "present" else None
-    out: List[str] = []
+    new_lines: List[str] = []
     placed = False
     for line in lines:
         match = _VARIABLE.match(line)
         if not match or match.group(1) != args["name"]:
-            out.append(line)
+            new_lines.append(line)
         elif variable is not None and not placed:
-            out.append(variable)
+            new_lines.append(variable)
             placed = True
     if variable is not None and not placed:
-        beside = args["insertbefore"] or args["insertafter"]
-        names = [match.group(1) if match else None for match in map(_VARIABLE.match, out)]
-        if beside and beside not in names:
-            raise task.fail(f"there is no variable '{beside}' to insert {args['name']} next to")
-        place = 0
-        if beside:
-            place = names.index(beside) + (1 if args["insertafter"] else 0)
-        out.insert(place, variable)
-    return out
+        neighbor = args["insertbefore"] or args["insertafter"]
+        names = [match.group(1) if match else None for match in map(_VARIABLE.match, new_lines)]
+        if neighbor and neighbor not in names:
+            raise task.fail(f"there is no variable '{neighbor}' to insert {args['name']} next to")
+        index = 0
+        if neighbor:
+            index = names.index(neighbor) + (1 if args["insertafter"] else 0)
+        new_lines.insert(index, variable)
+    return new_lines

@@ -31,7 +31,7 @@ SPEC = Spec(
         Param("architectures", "Only for these architectures.", type="list", elements="str"),
         Param("languages", "Translations to fetch.", type="list", elements="str"),
         Param("targets", "Index targets to fetch.", type="list", elements="str"),
-        Param("pdiffs", "Whether to fetch differences.", type="bool"),
+        Param("pdiffs", "Whether to update indexes with PDiff patches.", type="bool"),
         Param("by_hash", "Fetch indexes by their hash: true, false or force."),
         Param("trusted", "Whether to trust it without a signature.", type="bool"),
         Param("allow_insecure", "Allow it without a signature.", type="bool"),
@@ -83,14 +83,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     slug = "".join(c if c.isalnum() or c in "-." else "-" for c in args["name"].lower())
     dest = os.path.join(_SOURCES_FOLDER, slug + ".sources")
-    present = [
+    existing_keys = [
         os.path.join(_KEYRINGS, slug + end)
         for end in (".asc", ".gpg")
         if os.path.exists(os.path.join(_KEYRINGS, slug + end))
     ]
     if args["state"] == "absent":
-        return _remove(task, dest, present)
-    key_path, key, signed_by = _key(task, slug, present)
+        return _remove(task, dest, existing_keys)
+    key_path, key, signed_by = _key(task, slug, existing_keys)
     text = _text(args, signed_by)
     before = files.read_bytes(dest) if os.path.exists(dest) else None
     result: Dict[str, Any] = {
@@ -145,7 +145,7 @@ def _text(args: Dict[str, Any], signed_by: Optional[str]) -> str:
 
 
 def _key(
-    task: ModuleTask, slug: str, present: List[str]
+    task: ModuleTask, slug: str, existing_keys: List[str]
 ) -> Tuple[Optional[str], Optional[bytes], Optional[str]]:
     """Return the key's file, its content if it has to be written, and the Signed-By field."""
     signed_by = task.args["signed_by"]
@@ -156,8 +156,8 @@ def _key(
         return None, None, "\n" + "\n".join(" " + line for line in lines)
     if "://" not in signed_by:
         return signed_by, None, signed_by
-    if task.check and present:
-        return present[0], None, present[0]
+    if task.check and existing_keys:
+        return existing_keys[0], None, existing_keys[0]
     try:
         response = http.send(task, http_request.Request(signed_by, redirects="all"))
         key = http.read(response)
@@ -170,6 +170,6 @@ def _key(
             f"cannot fetch the key {http_request.without_password(signed_by)}: {response.status} "
             f"{response.reason}"
         )
-    armoured = key.lstrip().startswith(b"-----BEGIN PGP")
-    path = os.path.join(_KEYRINGS, slug + (".asc" if armoured else ".gpg"))
+    is_armored = key.lstrip().startswith(b"-----BEGIN PGP")
+    path = os.path.join(_KEYRINGS, slug + (".asc" if is_armored else ".gpg"))
     return path, key, path

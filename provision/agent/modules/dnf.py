@@ -16,7 +16,7 @@ SPEC = Spec(
     params=(
         Param(
             "name",
-            "Packages: name, name-1.2, name >= 1.2, @group, a file that a package has, or the "
+            "Packages: name, name-1.2, name >= 1.2, @group, a file that a package provides, or the "
             "path or URL of an .rpm file. With state=latest, * stands for all.",
             type="list",
             elements="str",
@@ -29,8 +29,8 @@ SPEC = Spec(
             choices=("absent", "installed", "latest", "present", "removed"),
         ),
         Param("list", "Return packages: installed, updates, available, repos, or a name."),
-        Param("enablerepo", "Repositories to use too.", type="list", elements="str", default=[]),
-        Param("disablerepo", "Repositories not to use.", type="list", elements="str", default=[]),
+        Param("enablerepo", "Repositories to enable.", type="list", elements="str", default=[]),
+        Param("disablerepo", "Repositories to disable.", type="list", elements="str", default=[]),
         Param("conf_file", "Another configuration file."),
         Param("disable_gpg_check", "Do not check signatures.", type="bool", default=False),
         Param("installroot", "Install below this folder.", default="/"),
@@ -53,8 +53,8 @@ SPEC = Spec(
         Param("update_only", "Upgrade, but install nothing new.", type="bool", default=False),
         Param("security", "Only security upgrades.", type="bool", default=False),
         Param("bugfix", "Only upgrades that fix bugs.", type="bool", default=False),
-        Param("enable_plugin", "Plugins to use.", type="list", elements="str", default=[]),
-        Param("disable_plugin", "Plugins not to use.", type="list", elements="str", default=[]),
+        Param("enable_plugin", "Plugins to enable.", type="list", elements="str", default=[]),
+        Param("disable_plugin", "Plugins to disable.", type="list", elements="str", default=[]),
         Param("disable_excludes", "Ignore exclusions: all, main or a repository."),
         Param("validate_certs", "Check certificates of .rpm URLs.", type="bool", default=True),
         Param("sslverify", "Check the repositories' certificates.", type="bool", default=True),
@@ -71,7 +71,7 @@ SPEC = Spec(
         Param("auto_install_module_deps", "Not used.", type="bool", default=True),
         Param(
             "use_backend",
-            "Which version of dnf.",
+            "The version of dnf to use.",
             default="auto",
             choices=("auto", "yum", "yum4", "dnf", "dnf4", "dnf5"),
             aliases=("use",),
@@ -88,14 +88,14 @@ SPEC = Spec(
 )
 
 _PROGRAMS = {"dnf5": ("dnf5",), "dnf4": ("dnf-3", "dnf"), "auto": ("dnf", "dnf5", "yum")}
-_CHOICES = (
+_FLAG_OPTIONS = (
     ("skip_broken", "--skip-broken"),
     ("allowerasing", "--allowerasing"),
     ("security", "--security"),
     ("bugfix", "--bugfix"),
     ("download_only", "--downloadonly"),
 )
-_VALUES = (
+_VALUE_OPTIONS = (
     ("exclude", "--exclude"),
     ("enable_plugin", "--enableplugin"),
     ("disable_plugin", "--disableplugin"),
@@ -103,7 +103,7 @@ _VALUES = (
     ("releasever", "--releasever"),
     ("installroot", "--installroot"),
 )
-_LISTS = {
+_LIST_OPTIONS = {
     "installed": "--installed",
     "updates": "--upgrades",
     "upgrades": "--upgrades",
@@ -133,39 +133,39 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         steps, notes = _removal(task, names, before)
     else:
         steps, notes = _installation(task, names, before, state == "latest")
-    new: List[str] = []
+    added: List[str] = []
     removed: List[str] = []
     for words in steps:
         completed = _run_checked(task, words)
         if task.check or args["download_only"]:
             installs, removals = rpm.parse_transaction(completed.stdout, before)
-            new += installs
+            added += installs
             removed += removals
     if steps and not task.check and not args["download_only"]:
         after = rpm.installed(task, args["installroot"])
-        new = [str(package) for package in after if package not in before]
+        added = [str(package) for package in after if package not in before]
         removed = [str(package) for package in before if package not in after]
     verb = "Downloaded" if args["download_only"] else "Installed"
-    changed = bool(new or removed)
+    changed = bool(added or removed)
     message = "" if changed else "Nothing to do"
     if changed and task.check:
         message = "Check mode: No changes made, but would have if not in check mode"
-    notes += [f"{verb}: {package}" for package in new]
+    notes += [f"{verb}: {package}" for package in added]
     notes += [f"Removed: {package}" for package in removed]
     return {"changed": changed, "msg": message, "results": notes, "rc": 0}
 
 
 def _installation(
-    task: ModuleTask, names: List[str], present: List[rpm.Package], latest: bool
+    task: ModuleTask, names: List[str], installed_packages: List[rpm.Package], latest: bool
 ) -> Tuple[List[List[str]], List[str]]:
     """Return the dnf commands for state=present and latest, and notes for the results."""
     if names == ["*"] and latest:
         return [["upgrade"]], []
-    installed_specs = {spec for package in present for spec in package.specs()}
+    installed_specs = {spec for package in installed_packages for spec in package.specs()}
     installed = [name for name in names if _is_installed(task, name, installed_specs)]
     missing = [name for name in names if name not in installed]
     if not task.args["allow_downgrade"]:
-        missing = [name for name in missing if not _is_older(task, name, present)]
+        missing = [name for name in missing if not _is_older(task, name, installed_packages)]
     notes = [f"Installed {name}" for name in names if _is_file(name)]
     if task.args["update_only"]:
         reason = "not installed due to update_only specified"
@@ -176,13 +176,13 @@ def _installation(
 
 
 def _removal(
-    task: ModuleTask, names: List[str], present: List[rpm.Package]
+    task: ModuleTask, names: List[str], installed_packages: List[rpm.Package]
 ) -> Tuple[List[List[str]], List[str]]:
     """Return the dnf commands for state=absent, and notes for the results."""
     if any(map(_is_file, names)):
         message = "Cannot remove paths -- please specify package name."
         raise task.fail(message, results=[])
-    installed_specs = {spec for package in present for spec in package.specs()}
+    installed_specs = {spec for package in installed_packages for spec in package.specs()}
     removable = [
         name for name in names if _is_pattern(name) or _is_installed(task, name, installed_specs)
     ]
@@ -209,10 +209,10 @@ def _is_installed(task: ModuleTask, name: str, installed_specs: "set[str]") -> b
     return task.run(command).rc == 0
 
 
-def _is_older(task: ModuleTask, name: str, present: List[rpm.Package]) -> bool:
+def _is_older(task: ModuleTask, name: str, installed_packages: List[rpm.Package]) -> bool:
     """Return whether installing this package would replace a newer version."""
     file = name.rpartition("/")[2]
-    if not any(file.startswith(package.name + "-") for package in present):
+    if not any(file.startswith(package.name + "-") for package in installed_packages):
         return False
     return "\nDowngrading:" in _dnf(task, ["install", name], plan=True).stdout
 
@@ -277,8 +277,8 @@ def _options(task: ModuleTask, command: str) -> List[str]:
     options = ["--nogpgcheck"] if args["disable_gpg_check"] else []
     options += ["--cacheonly"] if args["cacheonly"] else []
     if command in ("install", "upgrade"):
-        options += [option for name, option in _CHOICES if args[name]]
-    for name, option in _VALUES:
+        options += [option for name, option in _FLAG_OPTIONS if args[name]]
+    for name, option in _VALUE_OPTIONS:
         options += [f"{option}={value}" for value in _words(args[name])]
     for name, value in settings.items():
         if value is not None:
@@ -299,11 +299,11 @@ def _list_packages(task: ModuleTask) -> List[Dict[str, str]]:
         rows = _run_checked(task, ["repolist", "--enabled"]).stdout.splitlines()
         names = [row.split()[0] for row in rows if row.strip() and not row.startswith("repo id")]
         return [{"repoid": name, "state": "enabled"} for name in names]
-    form = "|".join(f"%{{{'repoid' if name == 'repo' else name}}}" for name in _FIELDS)
-    query = ["repoquery", "--quiet", "--queryformat", form + "\\n"]
-    selection = [_LISTS.get(pattern, pattern)]
+    query_format = "|".join(f"%{{{'repoid' if name == 'repo' else name}}}" for name in _FIELDS)
+    query = ["repoquery", "--quiet", "--queryformat", query_format + "\\n"]
+    selection = [_LIST_OPTIONS.get(pattern, pattern)]
     results = []
-    for option in (["--installed"], ["--available"]) if pattern not in _LISTS else ([],):
+    for option in (["--installed"], ["--available"]) if pattern not in _LIST_OPTIONS else ([],):
         for row in _run_checked(task, [*query, *option, *selection]).stdout.splitlines():
             if row.count("|") == len(_FIELDS) - 1:
                 package = dict(zip(_FIELDS, row.split("|")))

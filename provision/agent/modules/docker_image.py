@@ -46,7 +46,7 @@ SPEC = Spec(
             "force_source", "Build, pull or load it even if it exists.", type="bool", default=False
         ),
         Param("force_absent", "Remove it even if it has other names.", type="bool", default=False),
-        Param("force_tag", "Take a name from another image.", type="bool", default=False),
+        Param("force_tag", "Move the tag if another image has it.", type="bool", default=False),
         Param("repository", "An additional name, with or without a tag."),
         Param("build", "Options for build.", type="dict", options=_BUILD),
         Param(
@@ -55,7 +55,12 @@ SPEC = Spec(
             type="dict",
             options=(Param("platform", "The platform, such as linux/amd64."),),
         ),
-        Param("push", "Push the image as repository or name.", type="bool", default=False),
+        Param(
+            "push",
+            "Push the image, under the name in repository if that is set.",
+            type="bool",
+            default=False,
+        ),
         Param("archive_path", "Write it to this archive, like `docker save`.", type="path"),
         *CONNECTION,
     ),

@@ -21,7 +21,7 @@ SPEC = Spec(
         Param("platform", "The platform, such as linux/amd64."),
         Param(
             "pull",
-            "always, or only if the image (for this platform) does not exist.",
+            "When to pull: always, or only if the image does not exist for this platform.",
             default="always",
             choices=("always", "not_present"),
         ),

@@ -20,7 +20,7 @@ SPEC = Spec(
         Param("tag", "The tag, unless the name contains one.", default="latest"),
         Param(
             "repository",
-            "The new names. Those without a tag get tag.",
+            "The new names. A name without a tag uses the tag parameter.",
             type="list",
             elements="str",
             required=True,
@@ -49,7 +49,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     if image is None:
         raise task.fail(f"there is no image {full_name(args['name'], args['tag'])} on this Engine")
     actions: List[str] = []
-    given: List[str] = []
+    new_names: List[str] = []
     before, after = [], []
     for entry in args["repository"]:
         if is_id(entry) or "@" in entry:
@@ -63,13 +63,13 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
             continue
         after.append({"name": target, "id": image["Id"]})
         actions.append(f"Tagged image {image['Id']} as {target}")
-        given.append(target)
+        new_names.append(target)
         if not task.check:
             tag(engine, image["Id"], *split_name(target))
     result: Dict[str, Any] = {
         "changed": bool(actions),
         "actions": actions,
-        "tagged_images": given,
+        "tagged_images": new_names,
         "image": image,
     }
     if task.diff:

@@ -28,7 +28,7 @@ SPEC = Spec(
             type="list",
             options=(
                 Param("subnet", "A subnet in CIDR notation."),
-                Param("iprange", "The part for containers, in CIDR notation."),
+                Param("iprange", "The address range for containers, in CIDR notation."),
                 Param("gateway", "The gateway's address."),
                 Param("aux_addresses", "Host name -> reserved address.", type="dict"),
             ),
@@ -39,7 +39,7 @@ SPEC = Spec(
         Param("scope", "The network's scope.", choices=("local", "global", "swarm")),
         Param("labels", "Labels. Others are not compared.", type="dict"),
         Param("enable_ipv4", "Enable IPv4. Needs API 1.47.", type="bool"),
-        Param("enable_ipv6", "IPv6.", type="bool"),
+        Param("enable_ipv6", "Enable IPv6.", type="bool"),
         Param("config_only", "Only create a configuration for other networks.", type="bool"),
         Param("config_from", "The network that has the configuration."),
         Param(
@@ -84,7 +84,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
             change.remove(network, task.args["force"])
         return change.result(None)
     if network is not None:
-        network = _replaced(task, change, network)
+        network = _remove_if_outdated(task, change, network)
     if network is None:
         change.create()
         network = find_network(engine, task.args["name"])
@@ -95,17 +95,17 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
 run = with_engine(_run)
 
 
-def _replaced(
+def _remove_if_outdated(
     task: ModuleTask, change: _Change, network: Dict[str, Any]
 ) -> Optional[Dict[str, Any]]:
     """Return the network, or remove it and return None if it has to be recreated.
 
     An Engine cannot change an existing network.
     """
-    changed = differences(network, task.args)
-    if not changed and not task.args["force"]:
+    changed_settings = differences(network, task.args)
+    if not changed_settings and not task.args["force"]:
         return network
-    for param, (current, requested) in changed.items():
+    for param, (current, requested) in changed_settings.items():
         change.before[param], change.after[param] = current, requested
     change.remove(network, True)
     return None
@@ -170,11 +170,11 @@ class _Change:
         self.actions.append(action)
 
     def result(self, network: Optional[Dict[str, Any]]) -> Dict[str, Any]:
-        out: Dict[str, Any] = {"changed": bool(self.actions), "actions": self.actions}
+        result: Dict[str, Any] = {"changed": bool(self.actions), "actions": self.actions}
         if self._hints:
-            out["warnings"] = self._hints
+            result["warnings"] = self._hints
         if self._task.args["state"] == "present":
-            out["network"] = network or {}
+            result["network"] = network or {}
         if self._task.diff:
-            out["diff"] = {"before": self.before, "after": self.after}
-        return out
+            result["diff"] = {"before": self.before, "after": self.after}
+        return result

@@ -38,7 +38,7 @@ SPEC = Spec(
         ),
         Param(
             "role",
-            "The role. The module waits for a change up to timeout.",
+            "The role. The module waits up to timeout for a new role to take effect.",
             choices=("manager", "worker"),
         ),
         Param(
@@ -61,7 +61,9 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     name = task.args["hostname"]
     node = find_node(engine, name)
     if node is None:
-        host_names = sorted(listed["Description"]["Hostname"] for listed in engine.get("/nodes"))
+        host_names = sorted(
+            other_node["Description"]["Hostname"] for other_node in engine.get("/nodes")
+        )
         raise task.fail(f"no node of this swarm is called {name}; it has: {', '.join(host_names)}")
     path = f"/nodes/{segment(node['ID'])}"
     before, after = _settings(node["Spec"]), _settings(changed_spec(node["Spec"], task.args))
@@ -106,8 +108,8 @@ def _wait_for_role(
             if member.active and not member.manager:
                 return None
             # Demoting the leader starts a leader election, during which no manager can answer.
-            passing = error.status == 503 or "leader" in error.reason
-            if not passing or time.monotonic() >= deadline:
+            is_transient = error.status == 503 or "leader" in error.reason
+            if not is_transient or time.monotonic() >= deadline:
                 raise
             time.sleep(0.3)
             continue
@@ -126,21 +128,21 @@ def _wait_for_role(
 
 def changed_spec(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the node's Spec with the requested changes."""
-    out = copy.deepcopy(dict(spec))
+    new_spec = copy.deepcopy(dict(spec))
     requested = {str(key): _text(value) for key, value in (args["labels"] or {}).items()}
     if args["labels_state"] == "replace":
-        out["Labels"] = requested
+        new_spec["Labels"] = requested
     else:
         removed = set(args["labels_to_remove"] or ()) - set(requested)
         labels = {
-            key: text for key, text in (out.get("Labels") or {}).items() if key not in removed
+            key: text for key, text in (new_spec.get("Labels") or {}).items() if key not in removed
         }
-        out["Labels"] = dict(labels, **requested)
+        new_spec["Labels"] = dict(labels, **requested)
     if args["availability"]:
-        out["Availability"] = args["availability"]
+        new_spec["Availability"] = args["availability"]
     if args["role"]:
-        out["Role"] = args["role"]
-    return out
+        new_spec["Role"] = args["role"]
+    return new_spec
 
 
 def _settings(spec: Mapping[str, Any]) -> Dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Deploy a stack: the part on the node. The controller reads compose files (provision.compose)."""
+"""Deploy a stack from objects that the controller prepares from Compose files."""
 
 from __future__ import annotations
 

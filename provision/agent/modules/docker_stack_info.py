@@ -27,13 +27,13 @@ SPEC = Spec(
 
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     require_manager(engine)
-    count: Dict[str, int] = {}
+    service_counts: Dict[str, int] = {}
     for service in engine.get("/services", {"filters": {"label": [STACK_LABEL]}}):
         name = service["Spec"]["Labels"][STACK_LABEL]
-        count[name] = count.get(name, 0) + 1
+        service_counts[name] = service_counts.get(name, 0) + 1
     results = [
         {"Name": name, "Namespace": "", "Orchestrator": "Swarm", "Services": str(number)}
-        for name, number in sorted(count.items())
+        for name, number in sorted(service_counts.items())
     ]
     return {"changed": False, "results": results}
 

@@ -71,11 +71,11 @@ def _summary(
     node = task.get("NodeID", "")
     state = str(status.get("State", "")).capitalize()
     ports = (status.get("PortStatus") or {}).get("Ports") or []
-    box = (task.get("Spec") or {}).get("ContainerSpec") or {}
+    container_spec = (task.get("Spec") or {}).get("ContainerSpec") or {}
     return {
         "ID": task["ID"],
         "Name": f"{services.get(task['ServiceID'], task['ServiceID'])}.{task.get('Slot') or node}",
-        "Image": without_digest(box.get("Image", "")),
+        "Image": without_digest(container_spec.get("Image", "")),
         "Node": nodes.get(node, node),
         "DesiredState": str(task.get("DesiredState", "")).capitalize(),
         "CurrentState": f"{state} {_age(str(status.get('Timestamp', '')))} ago",

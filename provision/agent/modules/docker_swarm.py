@@ -119,7 +119,7 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     state = task.args["state"]
     member = membership(engine)
     if not member.inactive:
-        _same_swarm(member, task.args["cluster_id"])
+        _require_same_swarm(member, task.args["cluster_id"])
     if state == "remove":
         return _remove(task, engine)
     if state == "present":
@@ -162,8 +162,8 @@ def _init(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, Any
     if not task.check:
         engine.post("/swarm/init", {key: value for key, value in body.items() if value is not None})
         member = wait_active(engine, timeout_of(task))
-    forced = "New Swarm cluster forced" if args["force"] else "New Swarm cluster created"
-    action = forced if task.check else f"{forced}: {member.cluster_id}"
+    message = "New Swarm cluster forced" if args["force"] else "New Swarm cluster created"
+    action = message if task.check else f"{message}: {member.cluster_id}"
     after = {key: requested for key, (_, requested) in differences({}, args).items()}
     return _result(task, member, [action], ({}, dict(after, state="present")), engine)
 
@@ -171,7 +171,7 @@ def _init(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, Any
 def _update(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
     swarm = engine.get("/swarm")
-    changed = differences(swarm["Spec"], args)
+    changed_settings = differences(swarm["Spec"], args)
     rotate = {
         query: True
         for query, param in (
@@ -182,15 +182,15 @@ def _update(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         if args[param]
     }
     actions = []
-    if changed:
-        actions.append("Swarm cluster updated: " + ", ".join(sorted(changed)))
+    if changed_settings:
+        actions.append("Swarm cluster updated: " + ", ".join(sorted(changed_settings)))
     actions += [f"Secret rotated: {name}" for name in sorted(rotate)]
     if actions and not task.check:
         update_object(
             engine, "/swarm", lambda current: with_settings(current["Spec"], args), rotate
         )
-    before = {key: current for key, (current, _) in changed.items()}
-    after = {key: requested for key, (_, requested) in changed.items()}
+    before = {key: current for key, (current, _) in changed_settings.items()}
+    after = {key: requested for key, (_, requested) in changed_settings.items()}
     for query in rotate:
         before[query], after[query] = "(secret)", "(another secret)"
     member = membership(engine)
@@ -216,7 +216,7 @@ def _join(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, Any
             return _result(task, member, ["A join is pending."], ({}, {}))
         # An earlier join is still in progress, and the Engine continues it by itself.
         member = wait_active(engine, timeout_of(task))
-        _same_swarm(member, args["cluster_id"])
+        _require_same_swarm(member, args["cluster_id"])
         return _result(task, member, ["A pending join completed."], ({}, {"state": "join"}))
     body = {
         "ListenAddr": args["listen_addr"],
@@ -237,22 +237,22 @@ def _join(task: ModuleTask, engine: Engine, member: Membership) -> Dict[str, Any
                     f"cannot join a swarm at {', '.join(args['remote_addrs'])}: {reason}"
                 ) from None
         member = wait_active(engine, max(1.0, deadline - time.monotonic()))
-        _same_swarm(member, args["cluster_id"])
+        _require_same_swarm(member, args["cluster_id"])
     return _result(task, member, ["New node is added to swarm cluster"], ({}, {"state": "join"}))
 
 
-def _same_swarm(member: Membership, requested: Any) -> None:
-    if not requested or member.cluster_id == requested:
+def _require_same_swarm(member: Membership, expected_id: Any) -> None:
+    if not expected_id or member.cluster_id == expected_id:
         return
     if member.cluster_id is None:
         if member.active:
             raise ModuleFailed(
                 f"node {member.name} is in a swarm, but its certificate does not show which one; "
-                f"expected {requested}. Nothing was changed"
+                f"expected {expected_id}. Nothing was changed"
             )
         return
     raise ModuleFailed(
-        f"node {member.name} is in swarm {member.cluster_id}, not in {requested}; "
+        f"node {member.name} is in swarm {member.cluster_id}, not in {expected_id}; "
         "it was not changed. To move it, use state=absent with force=true, then join",
         cluster_id=member.cluster_id,
     )

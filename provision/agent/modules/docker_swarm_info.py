@@ -32,9 +32,9 @@ SPEC = Spec(
         ("docker_swarm_unlocked", "Whether it is unlocked. Also returned on failure."),
         ("swarm_facts", "The Engine's description of the swarm, with JoinTokens."),
         ("swarm_unlock_key", "The unlock key, if requested."),
-        ("nodes", "With nodes."),
+        ("nodes", "The nodes, if requested."),
         ("services", "The services, if requested."),
-        ("tasks", "With tasks."),
+        ("tasks", "The tasks, if requested."),
         ("cluster_id", "The swarm's ID, also on workers (not in community.docker)."),
         ("node_id", "This node's ID in it (not in community.docker)."),
     ),
@@ -79,17 +79,23 @@ def _not_manager_reason(member: Membership) -> str:
 
 def _facts(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
-    out: Dict[str, Any] = {"swarm_facts": engine.get("/swarm")}
+    facts: Dict[str, Any] = {"swarm_facts": engine.get("/swarm")}
     if args["unlock_key"]:
-        out["swarm_unlock_key"] = engine.get("/swarm/unlockkey").get("UnlockKey") or None
-    for kind, shorten in (("nodes", _node), ("services", _service), ("tasks", _task)):
+        facts["swarm_unlock_key"] = engine.get("/swarm/unlockkey").get("UnlockKey") or None
+    for kind, summarize in (
+        ("nodes", _node_summary),
+        ("services", _service_summary),
+        ("tasks", _task_summary),
+    ):
         if args[kind]:
             objects = engine.get("/" + kind, {"filters": engine_filters(args[kind + "_filters"])})
-            out[kind] = objects if args["verbose_output"] else [shorten(item) for item in objects]
-    return out
+            facts[kind] = (
+                objects if args["verbose_output"] else [summarize(item) for item in objects]
+            )
+    return facts
 
 
-def _node(node: Dict[str, Any]) -> Dict[str, Any]:
+def _node_summary(node: Dict[str, Any]) -> Dict[str, Any]:
     manager = node.get("ManagerStatus") or {}
     role = "Leader" if manager.get("Leader") else manager.get("Reachability", "").capitalize()
     return {
@@ -102,24 +108,24 @@ def _node(node: Dict[str, Any]) -> Dict[str, Any]:
     }
 
 
-def _service(service: Dict[str, Any]) -> Dict[str, Any]:
+def _service_summary(service: Dict[str, Any]) -> Dict[str, Any]:
     spec = service["Spec"]
     mode = next(iter(spec["Mode"]), "")
-    out = {
+    summary = {
         "ID": service["ID"],
         "Name": spec["Name"],
         "Mode": mode,
         "Image": (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image"),
     }
     if mode == "Replicated":
-        out["Replicas"] = spec["Mode"]["Replicated"].get("Replicas")
+        summary["Replicas"] = spec["Mode"]["Replicated"].get("Replicas")
     ports = (service.get("Endpoint") or {}).get("Ports")
     if ports:
-        out["Ports"] = ports
-    return out
+        summary["Ports"] = ports
+    return summary
 
 
-def _task(task: Dict[str, Any]) -> Dict[str, Any]:
+def _task_summary(task: Dict[str, Any]) -> Dict[str, Any]:
     status = task.get("Status") or {}
     return {
         "ID": task["ID"],

@@ -127,7 +127,7 @@ def _result(
     changed: Mapping[str, Tuple[Any, Any]],
     rebuilt: bool,
 ) -> Dict[str, Any]:
-    out: Dict[str, Any] = {
+    result: Dict[str, Any] = {
         "changed": bool(changed),
         "changes": sorted(set(changed) - {"exists"}),
         "rebuilt": rebuilt,
@@ -136,10 +136,10 @@ def _result(
     }
     hints = kernel.service_hints(spec) if changed else []
     if hints:
-        out["warnings"] = hints
+        result["warnings"] = hints
     if task.diff:
-        out["diff"] = {
+        result["diff"] = {
             "before": {key: current for key, (current, _) in changed.items()},
             "after": {key: requested for key, (_, requested) in changed.items()},
         }
-    return out
+    return result

@@ -84,28 +84,28 @@ def _present(
 
 
 def _differences(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
-    out: Dict[str, Tuple[Any, Any]] = {}
+    differences: Dict[str, Tuple[Any, Any]] = {}
     if volume["Driver"] != args["driver"]:
-        out["driver"] = (volume["Driver"], args["driver"])
+        differences["driver"] = (volume["Driver"], args["driver"])
     for param, key in (("driver_options", "Options"), ("labels", "Labels")):
         requested = _texts(args[param])
         current = {name: (volume.get(key) or {}).get(name) for name in requested}
         if current != requested:
-            out[param] = (current, requested)
-    return out
+            differences[param] = (current, requested)
+    return differences
 
 
-def _texts(given: Optional[Mapping[str, Any]]) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (given or {}).items()}
+def _texts(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
+    return {str(key): str(value) for key, value in (mapping or {}).items()}
 
 
 def _result(
     task: ModuleTask, changed: Mapping[str, Tuple[Any, Any]], volume: Optional[Mapping[str, Any]]
 ) -> Dict[str, Any]:
-    out: Dict[str, Any] = {"changed": bool(changed), "volume": dict(volume or {})}
+    result: Dict[str, Any] = {"changed": bool(changed), "volume": dict(volume or {})}
     if task.diff:
-        out["diff"] = {
+        result["diff"] = {
             "before": {key: current for key, (current, _) in changed.items()},
             "after": {key: requested for key, (_, requested) in changed.items()},
         }
-    return out
+    return result

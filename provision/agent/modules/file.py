@@ -81,7 +81,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 class _Change:
-    """Records changes for the result and its diff."""
+    """The changes to a path, for the result and its diff."""
 
     def __init__(self, path: str, before: str) -> None:
         self.path = path
@@ -101,22 +101,22 @@ class _Change:
         self.after.update(change.after)
 
     def result(self, task: ModuleTask, state: str) -> Dict[str, Any]:
-        described = file_info.describe(self.path)
+        details = file_info.describe(self.path)
         if task.check:
-            described["state"] = self.state
-        out = dict(described, changed=self.changed, path=self.path)
+            details["state"] = self.state
+        result = dict(details, changed=self.changed, path=self.path)
         if task.args["path"].rstrip("/") == self.path:
-            out["path"] = task.args["path"]
+            result["path"] = task.args["path"]
         if state in ("link", "hard", "touch"):
-            out["dest"] = self.path
+            result["dest"] = self.path
         if state in ("link", "hard"):
-            out["src"] = task.args["src"]
+            result["src"] = task.args["src"]
             followed = task.args["follow"] and os.path.exists(self.path)
-            if state == "link" and out["src"] is None and followed:
-                out["src"] = os.readlink(self.path)
+            if state == "link" and result["src"] is None and followed:
+                result["src"] = os.readlink(self.path)
         if task.diff:
-            out["diff"] = {"before": self.before, "after": self.after}
-        return out
+            result["diff"] = {"before": self.before, "after": self.after}
+        return result
 
 
 def _absent(task: ModuleTask, path: str, before: str, change: _Change) -> None:
@@ -167,9 +167,9 @@ def _directory(task: ModuleTask, path: str, before: str, change: _Change) -> Non
             permissions.apply(folder, task.args, False)
     change.note(permissions.apply(path, task.args, task.check, task.args["follow"]))
     if task.args["recurse"]:
-        for inner in _tree(path):
-            applied = permissions.apply(inner, task.args, task.check, follow=False)
-            change.changed = change.changed or applied.changed
+        for child in _tree(path):
+            child_change = permissions.apply(child, task.args, task.check, follow=False)
+            change.changed = change.changed or child_change.changed
 
 
 def _tree(path: str) -> Iterator[str]:
@@ -190,11 +190,11 @@ def _file(task: ModuleTask, path: str, before: str, change: _Change) -> None:
             path=path,
             state=before,
         )
-    _attributes(task, path, change)
-    _times(task, path, change, default="preserve")
+    _apply_attributes(task, path, change)
+    _set_times(task, path, change, default="preserve")
 
 
-def _attributes(task: ModuleTask, path: str, change: _Change) -> None:
+def _apply_attributes(task: ModuleTask, path: str, change: _Change) -> None:
     """Apply attributes to a link's target if it exists, or to the link with ``follow: false``."""
     follow = task.args["follow"]
     if os.path.exists(path) if follow else os.path.lexists(path):
@@ -215,16 +215,18 @@ def _touch(task: ModuleTask, path: str, before: str, change: _Change) -> None:
         raise task.fail(
             f"{path} is a link to {os.path.realpath(path)}, which does not exist", path=path
         )
-    _times(task, path, change, default="now")
-    _attributes(task, path, change)
+    _set_times(task, path, change, default="now")
+    _apply_attributes(task, path, change)
 
 
-def _times(task: ModuleTask, path: str, change: _Change, default: str) -> None:
+def _set_times(task: ModuleTask, path: str, change: _Change, default: str) -> None:
     args = task.args
     info = os.stat(path)
     now = time.time_ns()
-    mtime = _time(task, args["modification_time"] or default, args["modification_time_format"])
-    atime = _time(task, args["access_time"] or default, args["access_time_format"])
+    mtime = _parse_time(
+        task, args["modification_time"] or default, args["modification_time_format"]
+    )
+    atime = _parse_time(task, args["access_time"] or default, args["access_time_format"])
     times = (
         info.st_atime_ns if atime is None else now if atime < 0 else atime,
         info.st_mtime_ns if mtime is None else now if mtime < 0 else mtime,
@@ -238,7 +240,7 @@ def _times(task: ModuleTask, path: str, change: _Change, default: str) -> None:
                 os.utime(pinned, ns=times)
 
 
-def _time(task: ModuleTask, text: str, layout: str) -> Optional[int]:
+def _parse_time(task: ModuleTask, text: str, layout: str) -> Optional[int]:
     """Return nanoseconds since the epoch, None for preserve, or -1 for now."""
     if text == "preserve":
         return None
@@ -283,7 +285,7 @@ def _link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
             with safe_path.pinned_name(path) as name:
                 os.rmdir(name)
         _link_atomically(task, path, lambda name: os.symlink(src, name))
-    _attributes(task, path, change)
+    _apply_attributes(task, path, change)
 
 
 def _hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
@@ -300,25 +302,25 @@ def _hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> Non
         raise task.fail("src does not exist", path=path, dest=path, src=src)
     if before == "directory":
         raise task.fail(f"refusing to replace the directory {path} with a hard link")
-    other = before in ("file", "hard") and not os.path.samefile(src, path)
-    if other and not args["force"]:
+    is_other_file = before in ("file", "hard") and not os.path.samefile(src, path)
+    if is_other_file and not args["force"]:
         raise task.fail(f"refusing to replace {path} with a hard link: force is not set")
-    if before in ("absent", "link") or other:
+    if before in ("absent", "link") or is_other_file:
         change.becomes("hard")
         if task.check:
             return
         files.existing_parent(task, path)
         with safe_path.pinned_name(src) as source:
             _link_atomically(task, path, lambda name: os.link(source, name))
-    _attributes(task, path, change)
+    _apply_attributes(task, path, change)
 
 
-def _link_atomically(task: ModuleTask, path: str, make: Any) -> None:
+def _link_atomically(task: ModuleTask, path: str, create_link: Any) -> None:
     """Create a link with a temporary name and rename it, so that the path always exists."""
     with safe_path.pinned_name(path) as name:
         temporary = os.path.join(os.path.dirname(name), f".provision-{os.getpid()}.tmp")
         try:
-            make(temporary)
+            create_link(temporary)
             os.replace(temporary, name)
         except OSError as error:
             if os.path.lexists(temporary):

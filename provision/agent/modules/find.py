@@ -40,7 +40,10 @@ SPEC = Spec(
         Param("follow", "Follow links to directories.", type="bool", default=False),
         Param("age", "The minimum age, such as 5d or 1h. Negative values are a maximum."),
         Param(
-            "age_stamp", "The time for age.", default="mtime", choices=("atime", "ctime", "mtime")
+            "age_stamp",
+            "The timestamp that age refers to.",
+            default="mtime",
+            choices=("atime", "ctime", "mtime"),
         ),
         Param("size", "The minimum size, such as 10m. Negative values are a maximum."),
         Param("contains", "A regular expression that has to match a line."),
@@ -67,7 +70,7 @@ SPEC = Spec(
     ),
     returns=(
         ("files", "the files: path, mode, size, mtime and so on"),
-        ("matched", "how many"),
+        ("matched", "how many files matched"),
         ("examined", "how many names were examined"),
         ("skipped_paths", "path -> error of directories that could not be read"),
     ),
@@ -83,8 +86,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     age = _quantity(task, "age", _TIME, "s")
     size = _quantity(task, "size", _SIZE, "b")
-    is_included = _names(task, "patterns")
-    unwanted = _names(task, "excludes")
+    is_included = _name_matcher(task, "patterns")
+    is_excluded = _name_matcher(task, "excludes")
     contains = _expression(task, args["contains"]) if args["contains"] else None
     matches: List[Dict[str, Any]] = []
     skipped: Dict[str, str] = {}
@@ -92,7 +95,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     now = time.time()
     for path in _walk(args, skipped, examined):
         name = os.path.basename(path)
-        if (is_included and not is_included(name)) or (unwanted and unwanted(name)):
+        if (is_included and not is_included(name)) or (is_excluded and is_excluded(name)):
             continue
         try:
             info = os.lstat(path)
@@ -114,14 +117,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         matches.append(_entry(path, info, args))
         if args["limit"] and len(matches) >= args["limit"]:
             break
-    limited = args["limit"] and len(matches) >= args["limit"]
+    limit_reached = args["limit"] and len(matches) >= args["limit"]
     result = {
         "changed": False,
         "files": matches,
         "matched": len(matches),
         "examined": examined[0],
         "skipped_paths": skipped,
-        "msg": "Limit of matches reached" if limited else "All paths examined",
+        "msg": "Limit of matches reached" if limit_reached else "All paths examined",
     }
     if skipped:
         result["msg"] = "Not all paths examined, check warnings for details"
@@ -131,8 +134,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _walk(args: Dict[str, Any], skipped: Dict[str, str], examined: List[int]) -> Iterator[str]:
     """Yield the paths to examine. A folder's files precede its subfolders."""
-    for given in args["paths"]:
-        root = given.rstrip("/") or "/"
+    for search_path in args["paths"]:
+        root = search_path.rstrip("/") or "/"
         if not os.path.isdir(root):
             skipped[root] = f"'{root}' is not a directory"
             continue
@@ -158,7 +161,7 @@ def _quantity(task: ModuleTask, name: str, units: Dict[str, int], default: str) 
         return None
     match = re.match(r"^(-?\d+)([a-z]?)$", text.strip().lower())
     if not match or (match.group(2) or default) not in units:
-        raise task.fail(f"{name} '{text}' is not a number with one of {', '.join(units)}")
+        raise task.fail(f"{name} '{text}' is not a number with one of the units {', '.join(units)}")
     return float(int(match.group(1)) * units[match.group(2) or default])
 
 
@@ -175,7 +178,7 @@ def _expression(task: ModuleTask, text: str) -> "Pattern[str]":
         raise task.fail(f"'{text}' is not a regular expression: {error}") from None
 
 
-def _names(task: ModuleTask, key: str) -> Optional[Callable[[str], bool]]:
+def _name_matcher(task: ModuleTask, key: str) -> Optional[Callable[[str], bool]]:
     patterns = task.args[key]
     if not patterns:
         return None
@@ -186,9 +189,11 @@ def _names(task: ModuleTask, key: str) -> Optional[Callable[[str], bool]]:
 
 
 def _matches_mode(args: Dict[str, Any], info: os.stat_result) -> bool:
-    present = stat.S_IMODE(info.st_mode)
-    requested = modes.parse_mode(args["mode"], 0, stat.S_ISDIR(info.st_mode))
-    return present == requested if args["exact_mode"] else bool(present & requested)
+    actual_mode = stat.S_IMODE(info.st_mode)
+    requested_mode = modes.parse_mode(args["mode"], 0, stat.S_ISDIR(info.st_mode))
+    return (
+        actual_mode == requested_mode if args["exact_mode"] else bool(actual_mode & requested_mode)
+    )
 
 
 def _matches_content(path: str, pattern: "Pattern[str]", args: Dict[str, Any]) -> bool:
@@ -205,10 +210,10 @@ def _matches_content(path: str, pattern: "Pattern[str]", args: Dict[str, Any]) -
 
 
 def _entry(path: str, info: os.stat_result, args: Dict[str, Any]) -> Dict[str, Any]:
-    out = file_info.properties(path, info)
-    if args["get_checksum"] and out["isreg"]:
+    entry = file_info.properties(path, info)
+    if args["get_checksum"] and entry["isreg"]:
         try:
-            out["checksum"] = files.digest(path, args["checksum_algorithm"])
+            entry["checksum"] = files.digest(path, args["checksum_algorithm"])
         except OSError:
-            out["checksum"] = None
-    return out
+            entry["checksum"] = None
+    return entry

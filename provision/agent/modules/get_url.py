@@ -68,9 +68,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     start = time.monotonic()
     dest = args["dest"]
-    into = os.path.isdir(dest) or dest.endswith("/")
-    if into:
-        dest = os.path.join(dest, _name(args["url"]))
+    is_directory = os.path.isdir(dest) or dest.endswith("/")
+    if is_directory:
+        dest = os.path.join(dest, _file_name(args["url"]))
     expected = _expected_checksum(task)
     result: Dict[str, Any] = {
         "changed": False,
@@ -84,7 +84,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             return _keep_existing(task, dest, result, start)
         conditional = False
     headers = {}
-    if conditional and not into:
+    if conditional and not is_directory:
         from email.utils import formatdate  # takes 5 ms, and the controller only reads SPEC
 
         headers["If-Modified-Since"] = formatdate(os.stat(dest).st_mtime, usegmt=True)
@@ -104,7 +104,7 @@ def _check_mode_result(
     result: Dict[str, Any],
     start: float,
 ) -> Dict[str, Any]:
-    """Return check mode's result for an existing file: compare its size with the server's."""
+    """Return the result for check mode. An existing file is only compared by size."""
     if conditional:
         request = http_request.from_args(task.args, method="HEAD", headers=headers, redirects="all")
         try:
@@ -124,7 +124,7 @@ def _check_mode_result(
     return dict(result, changed=True, msg="the file would be downloaded")
 
 
-def _name(url: str) -> str:
+def _file_name(url: str) -> str:
     path = urllib.parse.unquote(urllib.parse.urlsplit(url).path)
     return os.path.basename(path.rstrip("/")) or "index.html"
 
@@ -147,11 +147,11 @@ def _fetch(
     start: float,
 ) -> Dict[str, Any]:
     args = task.args
-    beside = os.path.join(args["tmp_dest"], "download") if args["tmp_dest"] else dest
-    with safe_path.pinned_name(beside) as name, temporary_files.temporary(
+    sibling_path = os.path.join(args["tmp_dest"], "download") if args["tmp_dest"] else dest
+    with safe_path.pinned_name(sibling_path) as name, temporary_files.temporary(
         os.path.dirname(name), ".tmp"
     ) as (handle, _), os.fdopen(handle, "rb"):
-        # Use its descriptor, because the directory's owner can replace its name with a link.
+        # Use the descriptor, because the directory's owner can replace the file with a link.
         temporary = f"/proc/self/fd/{handle}"
         request = http_request.from_args(args, headers=headers, redirects="all")
         try:
@@ -181,9 +181,9 @@ def _fetch(
                 result["backup_file"] = files.backup(dest)
             permissions.replace(dest, temporary, args)
             result["changed"] = True
-    described = file_info.describe(dest)
-    result.update(described, elapsed=int(time.monotonic() - start))
-    return dict(result, msg=f"OK ({described['size']} bytes)", src=result["url"])
+    details = file_info.describe(dest)
+    result.update(details, elapsed=int(time.monotonic() - start))
+    return dict(result, msg=f"OK ({details['size']} bytes)", src=result["url"])
 
 
 def _expected_checksum(task: ModuleTask) -> Optional[Tuple[str, str]]:
@@ -198,19 +198,19 @@ def _expected_checksum(task: ModuleTask) -> Optional[Tuple[str, str]]:
             f"checksum '{text}' is not algorithm:hex or algorithm:URL, such as sha256:0f3a..."
         )
     if "://" in value:
-        value = _from_sums(task, value)
+        value = _checksum_from_url(task, value)
     size = hashlib.new(algorithm.lower()).digest_size * 2
     if not re.match(r"^[0-9a-fA-F]+$", value) or (size and len(value) != size):
         raise task.fail(f"'{value}' is not a {algorithm} in hex ({size} digits)")
     return algorithm.lower(), value.lower()
 
 
-def _from_sums(task: ModuleTask, url: str) -> str:
+def _checksum_from_url(task: ModuleTask, url: str) -> str:
     with tempfile.TemporaryDirectory(prefix="provision-sums-") as folder:
         path = os.path.join(folder, "sums")
         http.download(task, http_request.from_args(task.args, url=url, redirects="all"), path)
         text = files.read_bytes(path).decode("utf-8", "replace")
-    file_name = _name(task.args["url"])
+    file_name = _file_name(task.args["url"])
     rows = [line.split(None, 1) for line in text.splitlines() if line.strip()]
     for row in rows:
         if len(row) == 2 and os.path.basename(row[1].strip().lstrip("*")) == file_name:

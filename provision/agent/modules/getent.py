@@ -11,7 +11,7 @@ SPEC = Spec(
     name="getent",
     summary="Return entries of passwd, group, hosts and other databases as facts.",
     params=(
-        Param("database", "Such as passwd, group, hosts.", required=True),
+        Param("database", "The database, such as passwd, group or hosts.", required=True),
         Param("key", "The entry. Default: all."),
         Param("service", "The source, such as files or ldap."),
         Param("split", "The separator of fields. Default: the database's own."),

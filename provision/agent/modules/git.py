@@ -89,7 +89,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if not args["update"]:
         result["after"] = result["before"]
         return _archive(task, repository, result)
-    return _archive(task, repository, _updated(task, repository, result))
+    return _archive(task, repository, _update(task, repository, result))
 
 
 def _clone(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:
@@ -112,7 +112,7 @@ def _clone(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> 
     return _archive(task, repository, result)
 
 
-def _updated(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:
+def _update(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:
     args = task.args
     modified = repository.modified()
     if modified and not args["force"]:
@@ -127,7 +127,7 @@ def _updated(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -
         if task.diff and result["changed"]:
             result["diff"] = _diff(result)
         return result
-    _move(task, repository, result)
+    _move_git_dir(task, repository, result)
     if modified:
         repository.reset()
         result["msg"] = f"Local modifications exist in the destination: {repository.dest}"
@@ -135,14 +135,14 @@ def _updated(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -
     repository.fetch()
     if not args["bare"]:
         repository.switch()
-    moved = repository.submodules() if args["recursive"] else False
+    submodules_changed = repository.submodules() if args["recursive"] else False
     if args["verify_commit"]:
         repository.verify()
     result["after"] = repository.head()
     result["changed"] = (
         result["changed"]
         or modified
-        or moved
+        or submodules_changed
         or result["remote_url_changed"]
         or result["before"] != result["after"]
     )
@@ -160,18 +160,18 @@ def _diff(result: Dict[str, Any]) -> Dict[str, str]:
     }
 
 
-def _move(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> None:
+def _move_git_dir(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> None:
     """Move git's own files to ``separate_git_dir`` if they are elsewhere."""
     git_dir = task.args["separate_git_dir"]
     if not git_dir:
         return
-    present = repository.directory()
-    if os.path.realpath(present) == os.path.realpath(git_dir):
+    current_dir = repository.directory()
+    if os.path.realpath(current_dir) == os.path.realpath(git_dir):
         return
     if os.path.lexists(git_dir):
-        raise task.fail(f"cannot move {present} to {git_dir}, which already exists")
+        raise task.fail(f"cannot move {current_dir} to {git_dir}, which already exists")
     repository.git("init", f"--separate-git-dir={git_dir}")
-    result.update(changed=True, git_dir_before=present, git_dir_now=repository.directory())
+    result.update(changed=True, git_dir_before=current_dir, git_dir_now=repository.directory())
 
 
 def _archive(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:

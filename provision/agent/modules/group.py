@@ -34,7 +34,7 @@ SPEC = Spec(
         ("name", "the group"),
         ("gid", "its number"),
         ("state", "present or absent"),
-        ("system", "as asked"),
+        ("system", "the parameter's value"),
     ),
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/group_module.html",
 )

@@ -15,7 +15,9 @@ SPEC = Spec(
     summary="Set the node's host name, now and for later boots.",
     params=(
         Param("name", "The name.", required=True),
-        Param("use", "The method. Both do the same here.", choices=("debian", "systemd")),
+        Param(
+            "use", "The method. Both choices have the same effect.", choices=("debian", "systemd")
+        ),
     ),
     diff=True,
     returns=(("name", "the name"), ("ansible_facts", "the facts that contain the name")),

@@ -92,7 +92,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 
 def _values(args: Dict[str, Any]) -> List[Optional[str]]:
-    """Return [] without values, and [""] for an empty value."""
+    """Return the requested values: [] if there are none, and [""] for an empty value."""
     if args["values"] is not None:
         return list(dict.fromkeys(args["values"]))
     return [] if args["value"] is None else [args["value"]]
@@ -106,19 +106,19 @@ def _present(
     values: List[Optional[str]],
 ) -> str:
     args = task.args
-    new = section is None
+    is_new_section = section is None
     if section is None:
         section = document.add(args["section"], required)
     if args["option"] is None:
-        return "section added" if new else ""
-    changed = document.set(
+        return "section added" if is_new_section else ""
+    message = document.set(
         section,
         args["option"],
         values or [None],
         exclusive=args["exclusive"],
         inactive=args["modify_inactive_option"],
     )
-    return "section and option added" if new else changed
+    return "section and option added" if is_new_section else message
 
 
 def _absent(
@@ -235,33 +235,37 @@ class Document:
             exclusive: remove the option's other lines.
             inactive: replace a commented line if there is one.
         """
-        requested = list(values)
+        pending_values = list(values)
         before = list(section.lines)
-        active = _option(option)
-        out: List[Optional[str]] = list(section.lines)
-        free: List[int] = []
+        active = _option_pattern(option)
+        edited_lines: List[Optional[str]] = list(section.lines)
+        spare_indexes: List[int] = []
         for index, line in enumerate(section.lines):
             if not active.match(line):
                 continue
-            have = value_of(line)
-            if have in requested:
-                requested.remove(have)
-                new = self.style.line(option, have)
-                out[index] = line if self.style.matches(_with_newline(line), new) else new
+            current_value = value_of(line)
+            if current_value in pending_values:
+                pending_values.remove(current_value)
+                new_line = self.style.line(option, current_value)
+                edited_lines[index] = (
+                    line if self.style.matches(_with_newline(line), new_line) else new_line
+                )
             elif exclusive:
-                free.append(index)
+                spare_indexes.append(index)
         added = False
-        for index in free:
-            out[index] = self.style.line(option, requested.pop(0)) if requested else None
-        commented = re.compile(r"^[ \t]*[#;][ \t]*" + _name(option)) if inactive else None
+        for index in spare_indexes:
+            edited_lines[index] = (
+                self.style.line(option, pending_values.pop(0)) if pending_values else None
+            )
+        commented = re.compile(r"^[ \t]*[#;][ \t]*" + _name_regex(option)) if inactive else None
         for index, line in enumerate(section.lines):
-            if requested and commented and commented.match(line):
-                out[index] = self.style.line(option, requested.pop(0))
-        lines = [line for line in out if line is not None]
-        if requested:
+            if pending_values and commented and commented.match(line):
+                edited_lines[index] = self.style.line(option, pending_values.pop(0))
+        lines = [line for line in edited_lines if line is not None]
+        if pending_values:
             added = True
-            place = _end(lines)
-            lines[place:place] = [self.style.line(option, value) for value in requested]
+            place = _end_of_content(lines)
+            lines[place:place] = [self.style.line(option, value) for value in pending_values]
         section.lines = lines
         if lines == before:
             return ""
@@ -271,7 +275,7 @@ class Document:
         self, section: Section, option: str, values: Optional[Sequence[Optional[str]]]
     ) -> bool:
         """Remove an option's lines, or only those with these values. Return whether any existed."""
-        active = _option(option)
+        active = _option_pattern(option)
         remaining = [
             line
             for line in section.lines
@@ -288,21 +292,21 @@ def value_of(line: str) -> Optional[str]:
     return value.strip() if equals else None
 
 
-def _name(option: str) -> str:
+def _name_regex(option: str) -> str:
     return re.escape(option) + r"[ \t]*(=|$)"
 
 
-def _option(option: str) -> "re.Pattern[str]":
-    return re.compile(r"^[ \t]*" + _name(option))
+def _option_pattern(option: str) -> "re.Pattern[str]":
+    return re.compile(r"^[ \t]*" + _name_regex(option))
 
 
 def _has_option(section: Section, option: str, values: Sequence[Optional[str]]) -> bool:
-    pattern = _option(option)
-    have = [value_of(line) for line in section.lines if pattern.match(line)]
-    return all(value in have for value in values) if values else bool(have)
+    pattern = _option_pattern(option)
+    current_values = [value_of(line) for line in section.lines if pattern.match(line)]
+    return all(value in current_values for value in values) if values else bool(current_values)
 
 
-def _end(lines: Sequence[str]) -> int:
+def _end_of_content(lines: Sequence[str]) -> int:
     """Return the index after the last line that is not blank or a comment."""
     for index in range(len(lines), 0, -1):
         if _CONTENT.match(lines[index - 1]):

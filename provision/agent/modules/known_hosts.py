@@ -66,7 +66,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         remaining = [
             entry
             for entry in entries
-            if not _names(entry, name)
+            if not _has_name(entry, name)
             or (requested and not any(_replace_each_other(entry, key) for key in requested))
         ]
     else:
@@ -118,7 +118,7 @@ def _requested_keys(task: ModuleTask, name: str) -> List[_Entry]:
                 f"key has to be a line of a known_hosts file, such as '{name} ssh-ed25519 "
                 "AAAA...': host, key type and key"
             )
-        if not _names(entry, name):
+        if not _has_name(entry, name):
             raise ModuleFailed(
                 "Host parameter does not match hashed host field in supplied key",
                 hint=f"correct name or key: the key belongs to {entry.hosts}, not to {name}",
@@ -137,7 +137,7 @@ def _entry(line: str) -> _Entry:
     return _Entry(marker, hosts, kind, key, line)
 
 
-def _names(entry: _Entry, name: str) -> bool:
+def _has_name(entry: _Entry, name: str) -> bool:
     """Return whether the entry contains this name. Patterns do not count."""
     hosts = entry.hosts
     if hosts.startswith("|1|"):
@@ -162,15 +162,17 @@ def _digest(salt: str, name: str) -> Optional[str]:
 
 
 def _with_key(entries: List[_Entry], new: _Entry, name: str, hashed: bool) -> List[_Entry]:
-    """Return the entries with this key of the host. It replaces one of the same type."""
-    same = [entry for entry in entries if _replace_each_other(entry, new) and _names(entry, name)]
-    for entry in same:
+    """Return the entries with the new key added, replacing the host's key of the same type."""
+    replaced_entries = [
+        entry for entry in entries if _replace_each_other(entry, new) and _has_name(entry, name)
+    ]
+    for entry in replaced_entries:
         if entry.key == new.key and hashed == entry.hosts.startswith("|1|"):
             return entries
     hosts = _hashed(name) if hashed else new.hosts
     words = [new.marker, hosts, new.kind, new.key]
     line = " ".join(word for word in words if word) if hashed else new.line
-    return [*(entry for entry in entries if entry not in same), _entry(line)]
+    return [*(entry for entry in entries if entry not in replaced_entries), _entry(line)]
 
 
 def _hashed(name: str) -> str:

@@ -75,7 +75,7 @@ def _finish(
     return dict(result, backup=result.pop("backup_file", ""))
 
 
-def _compiled(task: ModuleTask, name: str) -> _Finder:
+def _regex_finder(task: ModuleTask, name: str) -> _Finder:
     try:
         return re.compile(task.args[name]).search
     except re.error as error:
@@ -84,7 +84,7 @@ def _compiled(task: ModuleTask, name: str) -> _Finder:
 
 def _finder(task: ModuleTask) -> Optional[_Finder]:
     if task.args["regexp"] is not None:
-        return _compiled(task, "regexp")
+        return _regex_finder(task, "regexp")
     if task.args["search_string"] is not None:
         return re.compile(re.escape(task.args["search_string"])).search
     return None
@@ -120,32 +120,32 @@ def _place_line(
     new_line: str = args["line"]
     first = args["firstmatch"]
     matches = [i for i, line in enumerate(lines) if find and find(_text(line))]
-    same = [i for i, line in enumerate(lines) if _text(line) == _text(new_line)]
+    equal_indexes = [i for i, line in enumerate(lines) if _text(line) == _text(new_line)]
     if matches:
         index = matches[0] if first else matches[-1]
         if args["backrefs"] and find:
             match = find(_text(lines[index]))
             new_line = match.expand(new_line) if match else new_line
-        return _replaced(lines, index, new_line)
+        return _replace_line(lines, index, new_line)
     if args["backrefs"]:
         return lines, ""
-    if same:
-        return _replaced(lines, same[0] if first else same[-1], new_line)
-    index = _insertion(task, lines)
+    if equal_indexes:
+        return _replace_line(lines, equal_indexes[0] if first else equal_indexes[-1], new_line)
+    index = _insertion_index(task, lines)
     # Only the last line of a file can lack a newline.
     if index == len(lines) and lines and not lines[-1].endswith(("\n", "\r")):
         lines = [*lines[:-1], lines[-1] + "\n"]
     return [*lines[:index], _text(new_line) + "\n", *lines[index:]], "line added"
 
 
-def _replaced(lines: List[str], index: int, new_line: str) -> Tuple[List[str], str]:
+def _replace_line(lines: List[str], index: int, new_line: str) -> Tuple[List[str], str]:
     """Replace a line. The new one ends with a plain newline."""
     if lines[index] == _text(new_line) + "\n":
         return lines, ""
     return [*lines[:index], _text(new_line) + "\n", *lines[index + 1 :]], "line replaced"
 
 
-def _insertion(task: ModuleTask, lines: List[str]) -> int:
+def _insertion_index(task: ModuleTask, lines: List[str]) -> int:
     args = task.args
     before, after = args["insertbefore"], args["insertafter"]
     if before == "BOF":
@@ -155,7 +155,7 @@ def _insertion(task: ModuleTask, lines: List[str]) -> int:
     if before in (None, "EOF") and after in (None, "", "EOF"):
         return len(lines)
     name = "insertbefore" if before is not None else "insertafter"
-    find = _compiled(task, name)
+    find = _regex_finder(task, name)
     places = [i for i, line in enumerate(lines) if find(_text(line))]
     if not places:
         return len(lines)

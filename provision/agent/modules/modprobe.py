@@ -35,7 +35,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     name, state = args["name"], args["state"]
     result = {"changed": False, "name": name, "state": state, "params": args["params"]}
-    loaded = _loaded(name)
+    loaded = _is_loaded(name)
     if loaded != (state == "present"):
         result["changed"] = True
         if not task.check:
@@ -58,23 +58,23 @@ def _modprobe(task: ModuleTask, name: str, load: bool) -> None:
         )
 
 
-def _loaded(name: str) -> bool:
-    plain = name.replace("-", "_")
+def _is_loaded(name: str) -> bool:
+    normalized_name = name.replace("-", "_")
     try:
         with open("/proc/modules") as file:
-            if any(line.split(None, 1)[0] == plain for line in file):
+            if any(line.split(None, 1)[0] == normalized_name for line in file):
                 return True
     except FileNotFoundError:
         # In a kernel without loadable modules, everything is built in.
-        return os.path.isdir(f"/sys/module/{plain}")
+        return os.path.isdir(f"/sys/module/{normalized_name}")
     builtin = f"/lib/modules/{os.uname().release}/modules.builtin"
     try:
         with open(builtin) as file:
             names = [os.path.basename(line.strip()) for line in file]
     except OSError:
         # Without the list, modules in /sys but not in /proc/modules are built in.
-        return os.path.isdir(f"/sys/module/{plain}")
-    return any(entry.split(".ko")[0].replace("-", "_") == plain for entry in names)
+        return os.path.isdir(f"/sys/module/{normalized_name}")
+    return any(entry.split(".ko")[0].replace("-", "_") == normalized_name for entry in names)
 
 
 def _persist(task: ModuleTask) -> bool:
@@ -83,19 +83,19 @@ def _persist(task: ModuleTask) -> bool:
     keep = args["persistent"] == "present"
     options = f"options {name} {args['params']}\n" if keep and args["params"] else ""
     changed = False
-    for path, requested in (
+    for path, new_text in (
         (f"/etc/modules-load.d/{name}.conf", f"{name}\n" if keep else ""),
         (f"/etc/modprobe.d/{name}.conf", options),
     ):
-        present = files.read_bytes(path).decode() if os.path.exists(path) else ""
-        if present == requested:
+        current_text = files.read_bytes(path).decode() if os.path.exists(path) else ""
+        if current_text == new_text:
             continue
         changed = True
         if task.check:
             continue
         os.makedirs(os.path.dirname(path), exist_ok=True)
-        if requested:
-            files.replace(path, requested.encode(), mode=0o644)
+        if new_text:
+            files.replace(path, new_text.encode(), mode=0o644)
         else:
             os.unlink(path)
     return changed

@@ -21,7 +21,12 @@ SPEC = Spec(
             default=["auto"],
             choices=("auto", "apt", "rpm", "dnf", "yum"),
         ),
-        Param("strategy", "For several managers.", default="first", choices=("first", "all")),
+        Param(
+            "strategy",
+            "Has no effect: only one package manager is queried.",
+            default="first",
+            choices=("first", "all"),
+        ),
     ),
     returns=(
         (
@@ -37,12 +42,12 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     requested = task.args["manager"]
     from_apt = "apt" in requested or ("auto" in requested and os.path.exists(dpkg.STATUS))
     packages: Dict[str, List[Dict[str, str]]] = {}
-    for details in _of_apt() if from_apt else _of_rpm(task):
+    for details in _apt_packages() if from_apt else _rpm_packages(task):
         packages.setdefault(details["name"], []).append(details)
     return {"changed": False, "ansible_facts": {"packages": packages}}
 
 
-def _of_apt() -> Iterator[Dict[str, str]]:
+def _apt_packages() -> Iterator[Dict[str, str]]:
     for package in dpkg.packages():
         if package.installed:
             yield {
@@ -54,7 +59,7 @@ def _of_apt() -> Iterator[Dict[str, str]]:
             }
 
 
-def _of_rpm(task: ModuleTask) -> Iterator[Dict[str, str]]:
+def _rpm_packages(task: ModuleTask) -> Iterator[Dict[str, str]]:
     for package in rpm.installed(task):
         details = package._asdict()
         details["epoch"] = "None" if package.epoch == "0" else package.epoch  # as in Ansible

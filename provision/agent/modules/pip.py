@@ -33,11 +33,11 @@ SPEC = Spec(
         Param("virtualenv", "The virtual environment. It is created if missing.", type="path"),
         Param(
             "virtualenv_command",
-            "The program to create it. Default: virtualenv, or Python's own venv if it is missing.",
+            "The program that creates it. Default: virtualenv if installed, otherwise venv.",
             type="path",
             default="virtualenv",
         ),
-        Param("virtualenv_python", "The Python for it."),
+        Param("virtualenv_python", "The Python interpreter of the virtual environment."),
         Param(
             "virtualenv_site_packages",
             "Give it access to the system's packages.",
@@ -77,9 +77,9 @@ _NAME = re.compile(r"^\s*([A-Za-z0-9][A-Za-z0-9._-]*)\s*(\[[^]]*\])?\s*(.*)$")
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     names = join_specifiers(args["name"] or [])
-    _check(task, names)
+    _validate(task, names)
     creation: Optional[Completed] = None
-    if args["virtualenv"] and not _has_pip(args["virtualenv"]):
+    if args["virtualenv"] and not _is_virtualenv(args["virtualenv"]):
         if task.check:
             return _result(task, names, True, [], Completed(0, "", ""))
         creation = _make_environment(task)
@@ -87,7 +87,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if task.check:
         changed = _would_change(task, pip, names)
         return _result(task, names, changed, pip, Completed(0, "", ""))
-    command = [*pip, *_words(args, names)]
+    command = [*pip, *_pip_arguments(args, names)]
     compare = any("://" in name for name in names) or args["requirements"]
     before = _freeze(task, pip) if compare else ""
     completed = _run(task, command)
@@ -114,16 +114,16 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def join_specifiers(words: List[str]) -> List[str]:
     """Rejoin requirements such as ``foo>=1,<2`` that were split at their commas."""
-    out: List[str] = []
+    requirements: List[str] = []
     for word in words:
-        if out and _SPECIFIER.match(word):
-            out[-1] += "," + word.strip()
+        if requirements and _SPECIFIER.match(word):
+            requirements[-1] += "," + word.strip()
         else:
-            out.append(word.strip())
-    return out
+            requirements.append(word.strip())
+    return requirements
 
 
-def _check(task: ModuleTask, names: List[str]) -> None:
+def _validate(task: ModuleTask, names: List[str]) -> None:
     args = task.args
     if args["version"] is not None:
         if args["state"] == "latest":
@@ -143,13 +143,13 @@ def _specifier(name: str) -> str:
     return match.group(3) if match and _SPECIFIER.match(match.group(3)) else ""
 
 
-def _words(args: Dict[str, Any], names: List[str]) -> List[str]:
+def _pip_arguments(args: Dict[str, Any], names: List[str]) -> List[str]:
     """Return pip's arguments."""
     if args["state"] == "absent":
         words = ["uninstall", "-y"]
     else:
-        more = {"latest": ["-U"], "forcereinstall": ["-U", "--force-reinstall"]}
-        words = ["install", *more.get(args["state"], [])]
+        state_options = {"latest": ["-U"], "forcereinstall": ["-U", "--force-reinstall"]}
+        words = ["install", *state_options.get(args["state"], [])]
     words += shlex.split(args["extra_args"] or "")
     if args["requirements"]:
         return [*words, "-r", args["requirements"]]
@@ -170,7 +170,7 @@ def _run(task: ModuleTask, command: List[str]) -> Completed:
     return task.run(command, cwd=args["chdir"], env=env)
 
 
-def _has_pip(environment: str) -> bool:
+def _is_virtualenv(environment: str) -> bool:
     return os.path.exists(os.path.join(environment, "bin", "activate"))
 
 
@@ -200,9 +200,9 @@ def _program(task: ModuleTask) -> List[str]:
         return [os.path.join(args["virtualenv"], "bin", "pip")]
     if args["executable"]:
         return [args["executable"]]
-    own = [sys.executable, "-m", "pip"]
-    if task.run([*own, "--version"]).rc == 0:
-        return own
+    module_command = [sys.executable, "-m", "pip"]
+    if task.run([*module_command, "--version"]).rc == 0:
+        return module_command
     path = shutil.which("pip3") or shutil.which("pip")
     if not path:
         raise task.fail(
@@ -217,26 +217,26 @@ def _freeze(task: ModuleTask, pip: List[str]) -> str:
 
 
 def _would_change(task: ModuleTask, pip: List[str], names: List[str]) -> bool:
-    """Return whether check mode expects a change. It does for latest and requirements."""
+    """Predict whether pip would change anything. Upgrades and requirements files always count."""
     state = task.args["state"]
     if state in ("latest", "forcereinstall") or task.args["requirements"]:
         return True
-    listed = _run(task, [*pip, "list", "--format=freeze"]).stdout
+    pip_output = _run(task, [*pip, "list", "--format=freeze"]).stdout
     installed = {
         _normalize_name(name): version
-        for name, _, version in (line.partition("==") for line in listed.splitlines())
+        for name, _, version in (line.partition("==") for line in pip_output.splitlines())
     }
     for name in names:
         match = _NAME.match(name)
-        have = (
+        installed_version = (
             installed.get(_normalize_name(match.group(1))) if match and "://" not in name else None
         )
         if state == "absent":
-            if have is not None:
+            if installed_version is not None:
                 return True
             continue
         version = task.args["version"] or _specifier(name).replace("==", "")
-        if have is None or (version and version != have):
+        if installed_version is None or (version and version != installed_version):
             return True
     return False
 

@@ -31,9 +31,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     text = editing.load(task, create=False)
     if text is None:
         return {"changed": False, "msg": "", "rc": 0}
-    encoded = args["encoding"].lower().replace("-", "") != "utf8"
-    raw = text
-    if encoded:
+    needs_recoding = args["encoding"].lower().replace("-", "") != "utf8"
+    original_text = text
+    if needs_recoding:
         text = _recode(task, text.encode("utf-8", "surrogateescape"), args["encoding"])
     start, stop = _section(task, text)
     if start is None or stop is None:
@@ -47,9 +47,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     except (re.error, IndexError) as error:
         raise task.fail(f"Unable to process replace due to error: {error}") from None
     after = text[:start] + part + text[stop:]
-    if encoded:
+    if needs_recoding:
         after = after.encode(args["encoding"]).decode("utf-8", "surrogateescape")
-    return dict(editing.finish(task, raw, after, f"{count} replacements made"), rc=0)
+    return dict(editing.finish(task, original_text, after, f"{count} replacements made"), rc=0)
 
 
 def _recode(task: ModuleTask, data: bytes, encoding: str) -> str:

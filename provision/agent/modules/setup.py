@@ -44,10 +44,10 @@ SPEC = Spec(
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     collectors = subsets.select_collectors(args["gather_subset"])
-    own = local.Local({}, [])
+    local_facts = local.Local({}, [])
     if "local" in collectors:
-        own = local.collect(args["fact_path"], lambda path: task.run([path]))
-    gathered = facts.collect(collectors, float(args["gather_timeout"]), own.facts)
+        local_facts = local.collect(args["fact_path"], lambda path: task.run([path]))
+    gathered = facts.collect(collectors, float(args["gather_timeout"]), local_facts.facts)
     if "env" in gathered:
         gathered["env"].update(task.env)
     result: Dict[str, Any] = {"changed": False}
@@ -56,8 +56,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     )
     if not any(args["filter"]):
         result["ansible_facts"].update(gather_subset=args["gather_subset"], module_setup=True)
-    if own.warnings:
-        result["warnings"] = own.warnings
+    if local_facts.warnings:
+        result["warnings"] = local_facts.warnings
     return result
 
 
@@ -69,8 +69,8 @@ def _filtered(gathered: Dict[str, Any], patterns: List[str]) -> Dict[str, Any]:
         name: value
         for name, value in gathered.items()
         if any(
-            fnmatch.fnmatchcase(written, pattern)
+            fnmatch.fnmatchcase(spelling, pattern)
             for pattern in requested
-            for written in (name, name[len("ansible_") :])
+            for spelling in (name, name[len("ansible_") :])
         )
     }

@@ -26,7 +26,7 @@ SPEC = Spec(
         ),
         Param(
             "get_mime",
-            "Get the content's type from the program file.",
+            "Detect the MIME type with the `file` command.",
             type="bool",
             default=True,
             aliases=("mime", "mime_type", "mime-type"),
@@ -53,8 +53,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         return {"changed": False, "stat": {"exists": False}}
     except OSError as error:
         raise task.fail(f"cannot read the properties of {path}: {error.strerror}") from None
-    out = {"exists": True, **file_info.properties(path, info)}
-    out.update(
+    properties = {"exists": True, **file_info.properties(path, info)}
+    properties.update(
         block_size=info.st_blksize,
         blocks=info.st_blocks,
         device_type=info.st_rdev,
@@ -62,45 +62,45 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         writeable=os.access(path, os.W_OK),
         executable=os.access(path, os.X_OK),
     )
-    if out["islnk"]:
-        out["lnk_source"] = os.path.realpath(path)
-        out["lnk_target"] = os.readlink(path)
-    readable = out["isreg"] and out["readable"]
+    if properties["islnk"]:
+        properties["lnk_source"] = os.path.realpath(path)
+        properties["lnk_target"] = os.readlink(path)
+    readable = properties["isreg"] and properties["readable"]
     if args["get_checksum"] and readable:
-        out["checksum"] = files.digest(path, args["checksum_algorithm"])
+        properties["checksum"] = files.digest(path, args["checksum_algorithm"])
     if args["get_mime"]:
-        out.update(_mime(task, path))
+        properties.update(_mime(task, path))
     if args["get_attributes"]:
-        out.update(_attributes(task, path))
-    return {"changed": False, "stat": out}
+        properties.update(_attributes(task, path))
+    return {"changed": False, "stat": properties}
 
 
 def _mime(task: ModuleTask, path: str) -> Dict[str, str]:
-    out = {"mimetype": "unknown", "charset": "unknown"}
+    mime = {"mimetype": "unknown", "charset": "unknown"}
     if which("file"):
         completed = task.run(["file", "--brief", "--mime", path])
         if completed.rc == 0 and ";" in completed.stdout:
             kind, charset = completed.stdout.strip().rsplit(";", 1)
-            out = {"mimetype": kind.strip(), "charset": charset.split("=", 1)[-1].strip()}
-    return out
+            mime = {"mimetype": kind.strip(), "charset": charset.split("=", 1)[-1].strip()}
+    return mime
 
 
 def _attributes(task: ModuleTask, path: str) -> Dict[str, Any]:
-    out: Dict[str, Any] = {"attr_flags": "", "attributes": [], "version": None}
+    attributes: Dict[str, Any] = {"attr_flags": "", "attributes": [], "version": None}
     if which("lsattr"):
         completed = task.run(["lsattr", "-vd", path])
         words = completed.stdout.split()
         if completed.rc == 0 and len(words) >= 2:
             flags = words[1].replace("-", "")
-            out = {
+            attributes = {
                 "version": words[0],
                 "attr_flags": flags,
                 "attributes": [_FLAGS[flag] for flag in flags if flag in _FLAGS],
             }
-    return out
+    return attributes
 
 
-# The names of chattr(1).
+# The names of the flags in chattr(1).
 _FLAGS = {
     "A": "noatime",
     "a": "append",

@@ -67,20 +67,20 @@ def _key(text: str) -> str:
 
 
 def _edit(text: str, name: str, value: Optional[str]) -> str:
-    out, placed = [], False
+    new_lines, placed = [], False
     for line in editing.lines_of(text):
         match = re.match(r"^\s*([^#;=\s][^=]*?)\s*=\s*(.*)$", line.rstrip("\n"))
         if not match or _key(match.group(1)) != _key(name):
-            out.append(line)
+            new_lines.append(line)
         elif value is not None and not placed:
             placed = True
-            same = _normalize_value(match.group(2)) == value
-            out.append(line if same else f"{name}={value}\n")
+            same_value = _normalize_value(match.group(2)) == value
+            new_lines.append(line if same_value else f"{name}={value}\n")
     if value is not None and not placed:
-        if out and not out[-1].endswith("\n"):
-            out[-1] += "\n"
-        out.append(f"{name}={value}\n")
-    return "".join(out)
+        if new_lines and not new_lines[-1].endswith("\n"):
+            new_lines[-1] += "\n"
+        new_lines.append(f"{name}={value}\n")
+    return "".join(new_lines)
 
 
 def _set(task: ModuleTask, name: str, value: str) -> bool:

@@ -1,4 +1,4 @@
-"""Unpack archives. Only changes members that differ, and never writes outside ``dest``."""
+"""Unpack archives. Only members that differ are written, and never outside ``dest``."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ SPEC = Spec(
         ("group", "its group"),
         ("uid", "the owner's number"),
         ("gid", "the group's number"),
-        ("size", "its bytes"),
+        ("size", "its size in bytes"),
         ("state", "directory"),
     ),
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/unarchive_module.html",
@@ -151,8 +151,8 @@ def _unpack(
         raise task.fail(f"none of the archive's {count} members matches include")
     if args["list_files"]:
         result["files"] = names
-    described = file_info.describe(dest)
-    return dict(described, **result)
+    details = file_info.describe(dest)
+    return dict(details, **result)
 
 
 _CHUNK = 1 << 20
@@ -178,7 +178,7 @@ class Options(NamedTuple):
 
 
 def options_from(extra: List[str], **options: Any) -> Options:
-    """Return options, with those of tar and unzip from ``extra_opts``.
+    """Combine ``options`` with the tar and unzip options from ``extra_opts``.
 
     Raises:
         ModuleFailed: an option is not supported.
@@ -228,11 +228,11 @@ def destination_of(member: Member, dest: str, options: Options) -> Optional[str]
 def _matches(name: str, patterns: List[str]) -> bool:
     """Return whether the name, or a directory above it, matches a pattern."""
     parts = name.split("/")
-    above = ["/".join(parts[:count]) for count in range(1, len(parts) + 1)]
+    prefixes = ["/".join(parts[:count]) for count in range(1, len(parts) + 1)]
     return any(
-        fnmatch.fnmatchcase(part, _normalize_pattern(pattern))
+        fnmatch.fnmatchcase(prefix, _normalize_pattern(pattern))
         for pattern in patterns
-        for part in above
+        for prefix in prefixes
     )
 
 
@@ -296,7 +296,7 @@ def _attributes_differ(member: Member, path: str, info: os.stat_result, options:
 
 def write_member(member: Member, path: str, options: Options, dest: str) -> None:
     """Write one member. Raises ModuleFailed or OSError."""
-    _parents(os.path.dirname(path), dest, options)
+    _make_parents(os.path.dirname(path), dest, options)
     if member.kind == "directory":
         if not os.path.isdir(path):
             with safe_path.pinned_name(path) as name:
@@ -304,7 +304,7 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
                     os.unlink(name)
             safe_path.make_directories(path)
             with safe_path.pinned(path) as pinned:
-                _finish(member, pinned, options)
+                _set_permissions(member, pinned, options)
         else:
             permissions.apply(path, options.args, False)
         return
@@ -330,18 +330,18 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
 
 def hard_target(member: Member, dest: str, options: Options) -> str:
     """Return the path of a hard link's target. Raises ModuleFailed if it is outside ``dest``."""
-    named = member._replace(name=member.target)
-    path = destination_of(named, dest, options._replace(include=[], exclude=[]))
+    target_member = member._replace(name=member.target)
+    path = destination_of(target_member, dest, options._replace(include=[], exclude=[]))
     if path is None:
         raise ModuleFailed(f"the archive's hard link '{member.name}' has no target")
     _check_inside(path, dest, member)
     return path
 
 
-def _parents(folder: str, dest: str, options: Options) -> None:
+def _make_parents(folder: str, dest: str, options: Options) -> None:
     if os.path.isdir(folder):
         return
-    _parents(os.path.dirname(folder), dest, options)
+    _make_parents(os.path.dirname(folder), dest, options)
     safe_path.make_directories(folder)
     permissions.apply(folder, dict(options.args, mode=None), False)
 
@@ -353,14 +353,14 @@ def _write_file(member: Member, path: str, options: Options) -> None:
         with os.fdopen(handle, "wb") as file, member.open() as source:
             shutil.copyfileobj(source, file, _CHUNK)
             file.flush()
-            # Use its descriptor, because the directory's owner can replace its name with a link.
+            # Use the descriptor, because the directory's owner can replace the file with a link.
             pinned = f"/proc/self/fd/{handle}"
-            _finish(member, pinned, options)
+            _set_permissions(member, pinned, options)
             os.utime(handle, (member.mtime, member.mtime))
         os.replace(temporary, name)
 
 
-def _finish(member: Member, path: str, options: Options) -> None:
+def _set_permissions(member: Member, path: str, options: Options) -> None:
     """Set mode and owner to the task's values, or else to the archive's."""
     uid, gid = _owner(member) if options.same_owner and os.geteuid() == 0 else (-1, -1)
     if (uid, gid) != (-1, -1):

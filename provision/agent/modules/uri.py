@@ -18,7 +18,7 @@ SPEC = Spec(
     params=(
         Param("url", "The URL.", required=True),
         Param("method", "The method.", default="GET"),
-        Param("body", "The body. A structure is encoded as body_format.", type="raw"),
+        Param("body", "The body. A list or dict is encoded according to body_format.", type="raw"),
         Param(
             "body_format",
             "How to encode the body. This also sets the Content-Type.",
@@ -87,10 +87,10 @@ _REDIRECT_ALIASES = {"yes": "all", "True": "all", "no": "none", "False": "none",
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    for name, unwanted in (("creates", True), ("removes", False)):
+    for name, skip_if_exists in (("creates", True), ("removes", False)):
         path = args[name]
-        if path is not None and os.path.exists(path) == unwanted:
-            message = f"skipped, since '{path}' {'exists' if unwanted else 'does not exist'}"
+        if path is not None and os.path.exists(path) == skip_if_exists:
+            message = f"skipped, since '{path}' {'exists' if skip_if_exists else 'does not exist'}"
             return {"changed": False, "stdout": message, "msg": message, "status": None}
     body, content_type = _body(task)
     headers = {}
@@ -128,10 +128,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if not 200 <= response.status < 300:
         result["msg"] = f"HTTP Error {response.status}: {response.reason}"
         result["body"] = content.decode(_charset(response), "replace")
-    good = response.status in args["status_code"]
-    if args["return_content"] or not good:
+    is_expected = response.status in args["status_code"]
+    if args["return_content"] or not is_expected:
         result["content"] = content.decode(_charset(response), "replace")
-    if not good:
+    if not is_expected:
         message = result.pop("msg")
         result.pop("changed")
         result.pop("body", None)

@@ -124,20 +124,20 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             result.update(changed=True, remove=args["remove"], force=args["force"])
             options = ["-r"] if args["remove"] else []
             options += ["-f"] if args["force"] else []
-            fine = (0, 12) if args["remove"] else (0,)
-            result.update(_run(task, ["userdel", *options, name], fine))
+            success_codes = (0, 12) if args["remove"] else (0,)
+            result.update(_run(task, ["userdel", *options, name], success_codes))
         return result
     _check_groups(task)
     options = _differences(task, account)
     if account is None:
         result.update(changed=True, create_home=args["create_home"], system=args["system"])
-        result.update(_run(task, ["useradd", *_creation(task), *options, name]))
+        result.update(_run(task, ["useradd", *_creation_options(task), *options, name]))
     elif options:
         result["changed"] = True
         result.update(_run(task, ["usermod", *options, name]))
     if _set_password(task, created=account is None):
         result["changed"] = True
-    if _set_ageing(task, created=account is None):
+    if _set_aging(task, created=account is None):
         result["changed"] = True
     if account is not None and args["create_home"] and _make_home(task):
         result["changed"] = True
@@ -146,12 +146,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return _add_account_details(task, result)
 
 
-def _run(task: ModuleTask, command: List[str], fine: Tuple[int, ...] = (0,)) -> Dict[str, Any]:
+def _run(
+    task: ModuleTask, command: List[str], success_codes: Tuple[int, ...] = (0,)
+) -> Dict[str, Any]:
     """Run a program, and return its output as a part of the result."""
     if task.check:
         return {}
     completed = task.run(command)
-    if completed.rc not in fine:
+    if completed.rc not in success_codes:
         reason = (completed.stderr or completed.stdout).strip()
         raise task.fail(
             f"{command[0]} {task.args['name']} failed: {reason}",
@@ -179,7 +181,7 @@ def _groups(args: Dict[str, Any]) -> List[str]:
     return [group for group in args["groups"] or [] if group]
 
 
-def _creation(task: ModuleTask) -> List[str]:
+def _creation_options(task: ModuleTask) -> List[str]:
     """Return useradd's options that only apply to new users."""
     args = task.args
     options = ["-r"] if args["system"] else []
@@ -193,7 +195,7 @@ def _creation(task: ModuleTask) -> List[str]:
         options += ["-K", f"UMASK={args['umask']}"]
     if args["seuser"] and os.path.exists(selinux.ENFORCE_FILE):
         options += ["-Z", args["seuser"]]
-    # useradd would fail to create a group with the user's name if it already exists.
+    # useradd would fail to create the user's own group if a group has that name already.
     if not args["group"] and accounts.group_entry(args["name"]):
         options.append("-N")
     return options
@@ -228,34 +230,42 @@ def _group_options(args: Dict[str, Any], account: Any) -> List[str]:
     requested = {entry.gr_name if entry else group for group, entry in entries.items()}
     if account is None:
         return ["-G", ",".join(sorted(requested))] if requested else []
-    present = accounts.supplementary(args["name"], args["local"])
+    current_groups = accounts.supplementary(args["name"], args["local"])
     # The user's main group counts as one of the groups.
-    main = {group for group, entry in entries.items() if entry and entry.gr_gid == account.pw_gid}
+    main_groups = {
+        group for group, entry in entries.items() if entry and entry.gr_gid == account.pw_gid
+    }
     if args["append"]:
-        more = requested - present - main
-        return ["-a", "-G", ",".join(sorted(more))] if more else []
-    return ["-G", ",".join(sorted(requested))] if requested - main != present - main else []
+        missing_groups = requested - current_groups - main_groups
+        return ["-a", "-G", ",".join(sorted(missing_groups))] if missing_groups else []
+    return (
+        ["-G", ",".join(sorted(requested))]
+        if requested - main_groups != current_groups - main_groups
+        else []
+    )
 
 
 def _set_password(task: ModuleTask, created: bool) -> bool:
     args = task.args
     shadow = accounts.shadow(args["name"])
-    present = shadow.password if shadow else ""
+    current_hash = shadow.password if shadow else ""
     changed = False
-    requested = args["password"]
-    if requested is not None and (created or args["update_password"] == "always"):
-        bare = present.lstrip("!")
-        if requested.lstrip("!") != bare or (created and requested != present):
+    requested_hash = args["password"]
+    if requested_hash is not None and (created or args["update_password"] == "always"):
+        unlocked_hash = current_hash.lstrip("!")
+        if requested_hash.lstrip("!") != unlocked_hash or (
+            created and requested_hash != current_hash
+        ):
             changed = True
             if not task.check:
                 # Use stdin, because every user can read command lines.
-                completed = task.run(["chpasswd", "-e"], stdin=f"{args['name']}:{requested}\n")
+                completed = task.run(["chpasswd", "-e"], stdin=f"{args['name']}:{requested_hash}\n")
                 if completed.rc != 0:
                     raise task.fail(f"chpasswd failed: {completed.stderr.strip()}", rc=completed.rc)
                 shadow = accounts.shadow(args["name"])
-                present = shadow.password if shadow else ""
-    if args["password_lock"] is not None and args["password_lock"] != present.startswith("!"):
-        if present.startswith("!") and not present.lstrip("!"):
+                current_hash = shadow.password if shadow else ""
+    if args["password_lock"] is not None and args["password_lock"] != current_hash.startswith("!"):
+        if current_hash.startswith("!") and not current_hash.lstrip("!"):
             # There is no password to unlock, and usermod refuses to do so.
             return changed
         changed = True
@@ -263,24 +273,24 @@ def _set_password(task: ModuleTask, created: bool) -> bool:
     return changed
 
 
-def _set_ageing(task: ModuleTask, created: bool) -> bool:
+def _set_aging(task: ModuleTask, created: bool) -> bool:
     args = task.args
     shadow = accounts.shadow(args["name"])
     options: List[str] = []
-    for key, option, present in (
+    for key, option, current_value in (
         ("password_expire_max", "-M", shadow.maximum if shadow else ""),
         ("password_expire_min", "-m", shadow.minimum if shadow else ""),
         ("password_expire_warn", "-W", shadow.warning if shadow else ""),
         ("password_expire_account_disable", "-I", shadow.inactive if shadow else ""),
     ):
-        if args[key] is not None and str(args[key]) != present:
+        if args[key] is not None and str(args[key]) != current_value:
             options += [option, str(args[key])]
     if args["expires"] is not None:
         never = args["expires"] < 0
         day = "" if never else str(int(args["expires"] // 86400))
         if day != (shadow.expires if shadow else ""):
-            shown = "-1" if never else time.strftime("%Y-%m-%d", time.gmtime(args["expires"]))
-            options += ["-E", shown]
+            expiry_date = "-1" if never else time.strftime("%Y-%m-%d", time.gmtime(args["expires"]))
+            options += ["-E", expiry_date]
     if options:
         _run(task, ["chage", *options, args["name"]])
     return bool(options)
@@ -354,12 +364,12 @@ def ensure_ssh_key(task: ModuleTask, result: Dict[str, Any]) -> None:
         if task.check:
             return
         _make_key(task, path, (account.pw_uid, account.pw_gid))
-    public: Optional[str] = None
+    public_key: Optional[str] = None
     if os.path.exists(path + ".pub"):
-        public = files.read_bytes(path + ".pub").decode().strip()
-        completed = task.run(["ssh-keygen", "-lf", "-"], stdin=public + "\n")
+        public_key = files.read_bytes(path + ".pub").decode().strip()
+        completed = task.run(["ssh-keygen", "-lf", "-"], stdin=public_key + "\n")
         result["ssh_fingerprint"] = completed.stdout.strip()
-    result["ssh_public_key"] = public
+    result["ssh_public_key"] = public_key
 
 
 def _make_key(task: ModuleTask, path: str, owner: Tuple[int, int]) -> None:
@@ -373,8 +383,8 @@ def _make_key(task: ModuleTask, path: str, owner: Tuple[int, int]) -> None:
         with safe_path.pinned(folder) as pinned:
             os.chown(pinned, *owner)
     # ssh-keygen follows links, so it must not write to the user's directory.
-    with tempfile.TemporaryDirectory(prefix="provision-key-") as private:
-        key = os.path.join(private, "key")
+    with tempfile.TemporaryDirectory(prefix="provision-key-") as private_folder:
+        key = os.path.join(private_folder, "key")
         comment = args["ssh_key_comment"] or f"ansible-generated on {os.uname().nodename}"
         command = ["ssh-keygen", "-q", "-t", args["ssh_key_type"], "-C", comment, "-f", key]
         if args["ssh_key_bits"]:

@@ -30,7 +30,9 @@ SPEC = Spec(
         ),
         Param("search_regex", "What the file, or the port's first answer, has to match."),
         Param("timeout", "The maximum time in seconds.", type="int", default=300),
-        Param("connect_timeout", "Seconds for each connection.", type="int", default=5),
+        Param(
+            "connect_timeout", "The timeout for each connection, in seconds.", type="int", default=5
+        ),
         Param("delay", "Seconds to wait before the first check.", type="int", default=0),
         Param("sleep", "Seconds between checks.", type="int", default=1),
         Param("msg", "The message after a timeout."),
@@ -98,36 +100,38 @@ def _text(data: Optional[bytes]) -> Optional[str]:
     return None if data is None else data.decode("utf-8", "surrogateescape")
 
 
-def _wait(task: ModuleTask, look: Callable[[], bool], start: float) -> None:
+def _wait(task: ModuleTask, is_met: Callable[[], bool], start: float) -> None:
     args = task.args
     deadline = start + args["timeout"]
     # Check often at first, because most conditions are soon met.
     pause = 0.05
     reported = False
-    while not look():
+    while not is_met():
         if not reported:
             task.emit(f"waiting for {_describe_condition(args)}, {args['timeout']} s at most\n")
             reported = True
         remaining = deadline - time.monotonic()
         if remaining <= 0:
-            raise task.fail(args["msg"] or _timed_out(args), elapsed=int(time.monotonic() - start))
+            raise task.fail(
+                args["msg"] or _timeout_message(args), elapsed=int(time.monotonic() - start)
+            )
         time.sleep(min(pause, args["sleep"], remaining))
         pause *= 2
 
 
 def _describe_condition(args: Dict[str, Any]) -> str:
     subject = args["path"] or f"{args['host']}:{args['port']}"
-    doing = {
+    goal = {
         "absent": "to be absent",
         "stopped": "to stop",
         "drained": "to be drained",
     }.get(args["state"], "to be present" if args["path"] else "to answer")
     if args["search_regex"]:
         return f"'{args['search_regex']}' in {subject}"
-    return f"{subject} {doing}"
+    return f"{subject} {goal}"
 
 
-def _timed_out(args: Dict[str, Any]) -> str:
+def _timeout_message(args: Dict[str, Any]) -> str:
     limit = "" if args["search_regex"] else f", {args['timeout']} s"
     return f"Timeout when waiting for {_describe_condition(args)}{limit}"
 
@@ -157,7 +161,7 @@ def _make_check(task: ModuleTask, result: Dict[str, Any]) -> Callable[[], bool]:
 
     absent = args["state"] in ("absent", "stopped")
     if args["state"] == "drained":
-        return lambda: not _connections(task)
+        return lambda: not _count_connections(task)
     if args["path"]:
         if absent and pattern:
             return lambda: not in_file()
@@ -194,7 +198,7 @@ def _connects(args: Dict[str, Any], pattern: Any, result: Dict[str, Any]) -> boo
     return False
 
 
-def _connections(task: ModuleTask) -> int:
+def _count_connections(task: ModuleTask) -> int:
     args = task.args
     try:
         addresses = resolve(args["host"])
@@ -258,7 +262,7 @@ def connections() -> Iterator[Connection]:
 def _address(text: str) -> str:
     # The kernel prints each 32-bit word in the machine's byte order.
     words = [int(text[i : i + 8], 16) for i in range(0, len(text), 8)]
-    import ipaddress  # takes 2 ms
+    import ipaddress  # imported here because it takes 2 ms
 
     address = ipaddress.ip_address(struct.pack(f"={len(words)}I", *words))
     mapped = getattr(address, "ipv4_mapped", None)

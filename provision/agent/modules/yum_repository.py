@@ -12,39 +12,39 @@ from provision.agent import files, permissions
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
-_FLAGS = (
+_BOOLEAN_OPTIONS = (
     "async countme enabled enablegroups gpgcheck keepalive module_hotfixes protect repo_gpgcheck "
     "s3_enabled skip_if_unavailable ssl_check_cert_permissions"
 )
-_TEXTS = (
+_STRING_OPTIONS = (
     "bandwidth cost deltarpm_metadata_percentage deltarpm_percentage gpgcakey include "
     "metadata_expire metalink mirrorlist mirrorlist_expire priority proxy proxy_username retries "
     "throttle timeout ui_repoid_vars username"
 )
-_OPTION = "See the option with this name in dnf.conf(5)."
+_OPTION_DOC = "See the option with this name in dnf.conf(5)."
 _OPTIONS = (
     Param("baseurl", "The repository's URLs.", type="list", elements="str"),
     Param("description", "The repository's display name."),
-    Param("exclude", _OPTION, type="list", elements="str", aliases=("excludepkgs",)),
-    Param("includepkgs", _OPTION, type="list", elements="str"),
+    Param("exclude", _OPTION_DOC, type="list", elements="str", aliases=("excludepkgs",)),
+    Param("includepkgs", _OPTION_DOC, type="list", elements="str"),
     Param("gpgkey", "URLs of the keys that sign packages.", type="list", elements="str"),
-    Param("password", _OPTION, secret=True),
-    Param("proxy_password", _OPTION, secret=True),
-    Param("failovermethod", _OPTION, choices=("roundrobin", "priority")),
-    Param("http_caching", _OPTION, choices=("all", "packages", "none")),
-    Param("ip_resolve", _OPTION, choices=("4", "6", "IPv4", "IPv6", "whatever")),
-    Param("keepcache", _OPTION, choices=("0", "1")),
+    Param("password", _OPTION_DOC, secret=True),
+    Param("proxy_password", _OPTION_DOC, secret=True),
+    Param("failovermethod", _OPTION_DOC, choices=("roundrobin", "priority")),
+    Param("http_caching", _OPTION_DOC, choices=("all", "packages", "none")),
+    Param("ip_resolve", _OPTION_DOC, choices=("4", "6", "IPv4", "IPv6", "whatever")),
+    Param("keepcache", _OPTION_DOC, choices=("0", "1")),
     Param(
         "metadata_expire_filter",
-        _OPTION,
+        _OPTION_DOC,
         choices=("never", "read-only:past", "read-only:present", "read-only:future"),
     ),
-    Param("sslcacert", _OPTION, aliases=("ca_cert",)),
-    Param("sslclientcert", _OPTION, aliases=("client_cert",)),
-    Param("sslclientkey", _OPTION, aliases=("client_key",)),
-    Param("sslverify", _OPTION, type="bool", aliases=("validate_certs",)),
-    *(Param(name, _OPTION, type="bool") for name in _FLAGS.split()),
-    *(Param(name, _OPTION) for name in _TEXTS.split()),
+    Param("sslcacert", _OPTION_DOC, aliases=("ca_cert",)),
+    Param("sslclientcert", _OPTION_DOC, aliases=("client_cert",)),
+    Param("sslclientkey", _OPTION_DOC, aliases=("client_key",)),
+    Param("sslverify", _OPTION_DOC, type="bool", aliases=("validate_certs",)),
+    *(Param(name, _OPTION_DOC, type="bool") for name in _BOOLEAN_OPTIONS.split()),
+    *(Param(name, _OPTION_DOC) for name in _STRING_OPTIONS.split()),
 )
 
 SPEC = Spec(
@@ -116,7 +116,7 @@ def _options(args: Dict[str, Any]) -> Dict[str, str]:
 
 
 def _text(document: configparser.RawConfigParser, in_order: bool = False) -> str:
-    """Return the file's text, sorted alphabetically for comparison if requested."""
+    """Return the file's text. With ``in_order``, sort it alphabetically for comparison."""
     if in_order:
         ordered = configparser.RawConfigParser()
         ordered.read_dict({name: dict(sorted(document[name].items())) for name in sorted(document)})

@@ -43,7 +43,7 @@ def ls() -> None:
 def node(release: str) -> None:
     """Build the base image for container nodes.
 
-    `provision up` also builds it if it is missing.
+    `provision up` also builds the image if it is missing.
     """
     from provision.machines.docker.engine import Engine
     from provision.machines.docker.node_image import NodeImages
@@ -53,7 +53,7 @@ def node(release: str) -> None:
 
 @click.command("bake")
 @release_option
-@click.option("--force", is_flag=True, help="Build it again, for example to get newer packages.")
+@click.option("--force", is_flag=True, help="Rebuild the image, for example to get newer packages.")
 @extra_vars_option
 @common_options
 @click.pass_context
@@ -102,11 +102,13 @@ def prune() -> None:
     remove_abandoned()
     engine = Engine()
     images = node_images(engine)
-    # Docker Engine 22 and older refuses to remove the base of an image that is in use.
-    needed = {image.base for image in images if image.machines}
-    unused = [image.name for image in images if not image.machines and image.name not in needed]
-    remove(engine, unused)
-    for name in unused:
+    # Docker Engine 22 and older refuse to remove the base of an image that is in use.
+    bases_in_use = {image.base for image in images if image.machines}
+    unused_images = [
+        image.name for image in images if not image.machines and image.name not in bases_in_use
+    ]
+    remove(engine, unused_images)
+    for name in unused_images:
         click.echo(f"{name}: removed")
 
 
@@ -133,8 +135,8 @@ def box(
 ) -> None:
     """Build a Vagrant box from Debian packages.
 
-    Downloads only packages, from this machine's package mirror. The same packages always give the
-    same root file system, whose hash is printed.
+    Downloads only packages, from this machine's package mirror. The same packages always produce
+    the same root file system, whose hash is printed.
     """
     import shutil
 

@@ -23,15 +23,15 @@ from provision.errors import UsageError
     default="all",
     show_default=True,
     metavar="PATTERN",
-    help="Nodes to load it on: names, groups, or wildcards.",
+    help="Target nodes: names, groups, or wildcards.",
 )
 @click.option("-C", "--check", is_flag=True, help="Show which nodes lack the image.")
-@click.option("--force", is_flag=True, help="Load it on nodes that already have it.")
+@click.option("--force", is_flag=True, help="Load the image even on nodes that already have it.")
 @click.option(
     "--registry",
     "to_registry",
     is_flag=True,
-    help="Push it to the registry of `provision image registry` instead.",
+    help="Push to the cluster's registry instead. See `provision image registry`.",
 )
 @common_options
 @click.argument("images", nargs=-1, required=True, metavar="IMAGE...")
@@ -59,7 +59,7 @@ def push(
         raise UsageError("--registry cannot be used with --nodes, --check, or --force")
     cluster = open_cluster(ctx)
     nodes = nodes_of(cluster, pattern)
-    code = 0
+    exit_code = 0
     for source in image_sources(cluster, images):
         for name in source.images:
             progress("", f"{name} from {source.location}")
@@ -69,14 +69,14 @@ def push(
             results = push_to_nodes(cluster, source, nodes, progress, check=check, force=force)
         for result in results:
             if result.error is not None:
-                code = max(code, result.error.exit_code)
+                exit_code = max(exit_code, result.error.exit_code)
                 click.echo(click.style("error: ", fg="red") + result.error.render(), err=True)
         if not to_registry:
             outcomes = [result.outcome for result in results]
             counts = {outcome: outcomes.count(outcome) for outcome in _OUTCOMES}
             summary = [f"{count} {outcome}" for outcome, count in counts.items() if count]
             click.echo(", ".join(summary))
-    return code
+    return exit_code
 
 
 _OUTCOMES = ("loaded", "would be loaded", "already present", "failed")
@@ -146,7 +146,7 @@ def pack(
     """Build an image from programs and files.
 
     Needs neither a registry nor a Docker Engine. Writes an archive for `provision image push` or
-    `docker load`. The same files always give the same image ID.
+    `docker load`. The same files always produce the same image ID.
 
     \b
     Examples:
@@ -186,8 +186,8 @@ def pack(
             pairs(labels, "--label"),
         )
         file = output or Path(f"{name.rpartition('/')[2].replace(':', '-')}.tar")
-        identity = write_archive(name, tree, options, file)
-    click.echo(f"{name}, {file.stat().st_size / 2**20:.1f} MiB, {identity}: {file}")
+        image_id = write_archive(name, tree, options, file)
+    click.echo(f"{name}, {file.stat().st_size / 2**20:.1f} MiB, {image_id}: {file}")
     steps([(f"provision image push {file}", "load it on the nodes")])
 
 
@@ -218,9 +218,14 @@ def _two_paths(text: str, option: str) -> tuple[str, str]:
     help="Node that stores the images. [default: a manager]",
 )
 @click.option(
-    "--host", metavar="NAME", help="Host name for the nodes. [default: the node's address]"
+    "--host", metavar="NAME", help="Host name of the registry. [default: its node's address]"
 )
-@click.option("--port", type=click.IntRange(1, 65535), metavar="PORT", help="[default: 5000]")
+@click.option(
+    "--port",
+    type=click.IntRange(1, 65535),
+    metavar="PORT",
+    help="Port of the registry. [default: 5000]",
+)
 @common_options
 @click.pass_context
 def registry(
@@ -241,7 +246,7 @@ def registry(
 
     cluster = settings(ctx).cluster
     with open_output(ctx) as output:
-        running = registries.run(
+        service = registries.run(
             settings(ctx).workspace,
             cluster,
             output.progress,
@@ -251,12 +256,12 @@ def registry(
             port=port,
             image=image,
         )
-    click.echo(f"the registry of cluster {cluster} is {running.address}, on {running.node}")
+    click.echo(f"the registry of cluster {cluster} is {service.address}, on {service.node}")
     steps(
         [
             ("provision image push --registry IMAGE", "push an image to it"),
             (
-                f"provision docker service update --image {running.address}/IMAGE SERVICE",
+                f"provision docker service update --image {service.address}/IMAGE SERVICE",
                 "run the image",
             ),
         ]

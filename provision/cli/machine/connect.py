@@ -95,8 +95,10 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
         )
     name, path = remote_path
     machine = find_machine(ctx, name)
-    local = Path(folder or path)
-    command = unmount_command(local) if unmount else mount_command(machine, path, local)
+    local_folder = Path(folder or path)
+    command = (
+        unmount_command(local_folder) if unmount else mount_command(machine, path, local_folder)
+    )
     return subprocess.run(command, check=False).returncode
 
 
@@ -128,10 +130,10 @@ def env(
     from provision.cluster.reach import require_engine
 
     shell = shell or shell_env.this_shell()
-    repeat = f"provision env {'--context ' if context else ''}"
+    command_line = f"provision env {'--context ' if context else ''}"
     if unset:
         lines = shell_env.unset_lines(shell, [*shell_env.VARIABLES, "DOCKER_CONTEXT"])
-        repeat += "--unset"
+        command_line += "--unset"
     elif context:
         from provision.cluster.docker_context import make_context
 
@@ -140,15 +142,15 @@ def env(
             *shell_env.unset_lines(shell),
             *shell_env.set_lines(shell, {"DOCKER_CONTEXT": make_context(machine)}),
         ]
-        repeat += machine.name
+        command_line += machine.name
     else:
         machine = find_machine(ctx, name)
         require_engine(machine)
         values = shell_env.variables(machine)
         values |= shell_env.without_proxy(machine.endpoint.engine_url, always=no_proxy)
         lines = shell_env.set_lines(shell, values)
-        repeat += machine.name
-    for line in [*lines, shell_env.usage(shell, repeat)]:
+        command_line += machine.name
+    for line in [*lines, shell_env.usage(shell, command_line)]:
         click.echo(line)
 
 

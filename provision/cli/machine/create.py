@@ -55,7 +55,7 @@ _UNSUPPORTED = {
     "--generic-engine-port": "is not supported; Docker always listens on port 2376",
 }
 """Options of docker-machine that are refused, and the reason."""
-_FLAGS = {  # Unsupported options that take no value.
+_UNSUPPORTED_FLAGS = {  # Unsupported options that take no value.
     "--swarm",
     "--swarm-master",
     "--swarm-experimental",
@@ -77,7 +77,11 @@ def _unsupported_options(function: F) -> F:
     """Add docker-machine's unsupported options as hidden options that fail with an explanation."""
     for name in _UNSUPPORTED:
         function = click.option(
-            name, is_flag=name in _FLAGS, hidden=True, expose_value=False, callback=_refuse
+            name,
+            is_flag=name in _UNSUPPORTED_FLAGS,
+            hidden=True,
+            expose_value=False,
+            callback=_refuse,
         )(function)
     return function
 
@@ -96,7 +100,7 @@ def _unsupported_options(function: F) -> F:
 @click.option("--ssh-port", "--generic-ssh-port", "port", type=int, help="SSH port.")
 @click.option("--ssh-key", "--generic-ssh-key", "key", type=click.Path(), help="Private key file.")
 @click.option("--fingerprint", metavar="SHA256:...", help="Expected SSH host key.")
-@click.option("--cluster-address", "cluster_address", help="Address for other nodes.")
+@click.option("--cluster-address", "cluster_address", help="Address that other nodes connect to.")
 @click.option("--keep-hostname", is_flag=True, help="Keep the server's host name.")
 @click.option("--engine-opt", "opts", multiple=True, metavar="KEY=VALUE", help="dockerd option.")
 @click.option("--engine-label", "labels", multiple=True, metavar="KEY=VALUE",
@@ -135,14 +139,14 @@ def create(ctx: click.Context, /, **options: Any) -> None:
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
     with open_output(ctx) as output:
-        created = create(
+        machine = create(
             settings(ctx).workspace,
             cluster,
             _machine_options(options),
             progress=output.progress,
             subscribers=[output],
         )
-    name = created.name
+    name = machine.name
     steps(
         [
             (f'eval "$(provision env {name})"', "point `docker` at it"),

@@ -42,7 +42,7 @@ _COLUMNS = {
     "-f", "--format", "template", metavar="TEMPLATE", help="Go template, such as {{.Name}}."
 )
 @click.option("-t", "--timeout", type=float, default=10, show_default=True, metavar="SECONDS",
-              help="Time limit for an answer from a machine.")  # fmt: skip
+              help="Time to wait for each machine to respond.")  # fmt: skip
 @common_options
 @click.pass_context
 def ls(
@@ -59,14 +59,14 @@ def ls(
     """
     from provision.cluster.machine.view import rows
 
-    machines = _filtered(ctx, filters)
+    machines = _matching_machines(ctx, filters)
     if quiet:
         for machine in machines:
             click.echo(machine.name)
         return
     details = rows(machines, timeout=timeout)
     if template is not None:
-        _templated(details, template)
+        _print_with_template(details, template)
         return
     table(
         tuple(_COLUMNS),
@@ -74,7 +74,7 @@ def ls(
     )
 
 
-def _filtered(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
+def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
     from provision.cluster.machine.view import filtered
     from provision.cluster.machine_lookup import all_machines
 
@@ -84,7 +84,7 @@ def _filtered(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine
     )
 
 
-def _templated(rows: Sequence[Row], template: str) -> None:
+def _print_with_template(rows: Sequence[Row], template: str) -> None:
     from provision.cluster.machine.view import aligned, render
 
     row_template = template.removeprefix("table ")
@@ -116,7 +116,7 @@ def ip(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @common_options
 @click.pass_context
 def url(ctx: click.Context, /, name: str | None, timeout: float | None) -> None:
-    """Print the URL of a machine's Docker Engine, as for DOCKER_HOST."""
+    """Print the URL of a machine's Docker Engine, for use in DOCKER_HOST."""
     click.echo(find_machine(ctx, name).endpoint.engine_url)
 
 
@@ -131,7 +131,7 @@ def active(ctx: click.Context, /, timeout: float | None) -> int:
     """
     from provision.cluster.machine.view import is_active
 
-    for machine in _filtered(ctx, ()):
+    for machine in _matching_machines(ctx, ()):
         if is_active(machine):
             click.echo(machine.name)
             return 0

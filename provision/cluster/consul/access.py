@@ -107,8 +107,8 @@ def run_consul(
     consul = cluster.consul
     target = find(cluster, node)
     script = 'exec consul "$@"' if consul is None else _WITH_TOKEN
-    remote = shlex.join(["sh", "-c", script, "consul", *arguments])
-    client = subprocess.Popen([*ssh(cluster), target.name, remote], stdin=subprocess.PIPE)
+    remote_command = shlex.join(["sh", "-c", script, "consul", *arguments])
+    client = subprocess.Popen([*ssh(cluster), target.name, remote_command], stdin=subprocess.PIPE)
     assert client.stdin is not None
     pipe = client.stdin
 
@@ -183,20 +183,20 @@ def tunnel(
         MachineError: the node cannot be reached.
     """
     target = find(cluster, node)
-    local = port or _free_port(remote)
+    local_port = port or _free_port(remote)
     if port and _free_port(port) != port:
         raise UsageError(
             f"port {port} of this machine is in use", hint="choose another one with --port"
         )
-    forward = f"127.0.0.1:{local}:127.0.0.1:{remote}"
+    forward = f"127.0.0.1:{local_port}:127.0.0.1:{remote}"
     command = [*ssh(cluster), "-N", "-o", "ExitOnForwardFailure=yes", "-L", forward, target.name]
     client = subprocess.Popen(command, stdin=subprocess.DEVNULL)
     try:
-        while _free_port(local) == local:
+        while _free_port(local_port) == local_port:
             if client.poll() is not None:
                 raise MachineError("the tunnel cannot be opened", host=target.name)
             time.sleep(0.05)
-        yield local, client
+        yield local_port, client
     finally:
         # terminate() is not reliable: OpenSSH 9.2 can miss its signal, and then waits forever.
         client.kill()

@@ -56,7 +56,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
         disable: disable the agent, so that it does not start at boot.
 
     Raises:
-        MachineError: the other servers still have entries of the node.
+        MachineError: the other servers still have entries for the node.
     """
     server = _server_with_leader(work.view, exclude=node)
     if server is None:
@@ -68,7 +68,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
     while entries := _remaining_entries(work.view, server, node):
         if time.monotonic() > deadline:
             raise MachineError(
-                f"Consul still has entries of {node.name}: "
+                f"Consul still has entries for {node.name}: "
                 f"{', '.join(entry.description for entry in entries)}",
                 hint="run the same command again to continue",
             )
@@ -86,7 +86,7 @@ def forget_raft(work: Operation, node: Node) -> None:
 
 
 class _Entry(NamedTuple):
-    """An entry of a node in Consul, and the request that removes it.
+    """An entry for a node in Consul, and the request that removes it.
 
     Parameters:
         path: "" if no request can remove the entry.
@@ -99,7 +99,7 @@ class _Entry(NamedTuple):
 
 
 def _remaining_entries(view: ClusterView, server: Node, node: Node) -> list[_Entry]:
-    """Return a server's remaining entries for a node, or a placeholder if it does not answer."""
+    """Return a server's remaining entries for a node, or a placeholder if there is no answer."""
     try:
         return list(_entries(view, server, node))
     except NoAnswer as error:

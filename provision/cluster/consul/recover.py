@@ -30,11 +30,11 @@ class Loss:
 
     def lines(self) -> list[str]:
         """Return the summary that is shown before the confirmation prompt."""
-        kept = ", ".join(node.name for node, _ in self.survivors)
-        lines = [f"kept: the data of {kept}"]
+        survivor_names = ", ".join(node.name for node, _ in self.survivors)
+        lines = [f"kept: the data of {survivor_names}"]
         lines += [f"discarded: {node.name} ({reason})" for node, reason in self.lost]
         if self.lost:
-            lines.append(f"lost: an unknown number of writes that had not reached {kept}")
+            lines.append(f"lost: an unknown number of writes that had not reached {survivor_names}")
             lines.append(
                 "a discarded server must not return with its old data, because it would form a "
                 "second cluster. Remove its machine or empty its data directory first"
@@ -53,13 +53,13 @@ def assess(work: ConsulOperation) -> Loss:
     view = work.view
     for server in view.servers:
         leader = consul_api.request(view, server, "/v1/status/leader").body.strip()
-        if leader not in ("", '""') and _acknowledges(work, server):
+        if leader not in ("", '""') and _accepts_writes(work, server):
             raise UsageError(
                 f"Consul has a quorum, because {server.name} follows the leader {leader}",
                 hint="run `provision bootstrap consul` to repair the other servers",
             )
-        data = data_directory(work.cluster, server)
-        script = f"cat {data}/node-id; test -f {data}/raft/raft.db"
+        directory = data_directory(work.cluster, server)
+        script = f"cat {directory}/node-id; test -f {directory}/raft/raft.db"
         result = view.run(server, "sh", "-ec", script)
         if result.rc == 0:
             survivors.append((server, result.stdout.strip()))
@@ -82,8 +82,8 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
     """
     peers = json.dumps(
         [
-            {"id": identity, "address": f"{node.address}:8300", "non_voter": False}
-            for node, identity in loss.survivors
+            {"id": raft_id, "address": f"{node.address}:8300", "non_voter": False}
+            for node, raft_id in loss.survivors
         ]
     )
     for node, _ in loss.survivors:
@@ -94,7 +94,7 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
     for node, _ in loss.survivors:
         work.run(node, "systemctl start --no-block consul")
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while not all(_acknowledges(work, node) for node, _ in loss.survivors):
+    while not all(_accepts_writes(work, node) for node, _ in loss.survivors):
         if time.monotonic() > deadline:
             raise MachineError(
                 f"the servers have no leader after {SETTLE_TIMEOUT:g} s",
@@ -104,7 +104,7 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
     work.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
 
 
-def _acknowledges(work: ConsulOperation, server: Node) -> bool:
+def _accepts_writes(work: ConsulOperation, server: Node) -> bool:
     """Return whether a write succeeds. A server may report a leader that does not exist anymore."""
     key = "/v1/kv/provision/probe/quorum"
     response = consul_api.request(work.view, server, key, method="PUT", body="1")

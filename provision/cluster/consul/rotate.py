@@ -31,16 +31,16 @@ def gossip(work: ConsulOperation) -> None:
     # A node that does not answer would not get the new key, and could not join again.
     work.require([consul.leader, consul.members])
     store, server = work.cluster.store, work.view.servers[0]
-    new = new_secret()
-    _keyring(work, server, "POST", new)
+    new_key = new_secret()
+    _change_keyring(work, server, "POST", new_key)
     work.progress("installed the new gossip key")
-    _wait_for_key(work, server, new)
-    store.write_secrets({**store.read_secrets(), GOSSIP_KEY: new})
-    _keyring(work, server, "PUT", new)
+    _wait_for_key(work, server, new_key)
+    store.write_secrets({**store.read_secrets(), GOSSIP_KEY: new_key})
+    _change_keyring(work, server, "PUT", new_key)
     work.progress("all nodes use the new gossip key")
     work.play("consul")
-    for old in sorted(_keys(work, server) - {new}):
-        _keyring(work, server, "DELETE", old)
+    for old_key in sorted(_keys(work, server) - {new_key}):
+        _change_keyring(work, server, "DELETE", old_key)
     work.progress("removed the old gossip key")
     work.settle()
 
@@ -55,11 +55,11 @@ def tokens(work: ConsulOperation) -> None:
         raise UsageError("this cluster's Consul has no ACLs, so there are no tokens")
     work.require(consul.checks(work.cluster.consul))
     store = work.cluster.store
-    new = new_secret()
+    new_seed = new_secret()
     authority = work.cluster.consul.management
-    work.play("consul_tokens", {"consul_acl_seed": new, "consul_authority_token": authority})
+    work.play("consul_tokens", {"consul_acl_seed": new_seed, "consul_authority_token": authority})
     work.progress("created new tokens")
-    store.write_secrets({**store.read_secrets(), ACL_SEED: new})
+    store.write_secrets({**store.read_secrets(), ACL_SEED: new_seed})
     work.play("consul")
     work.progress("all agents use the new tokens; removed the old ones")
     work.settle()
@@ -89,22 +89,24 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
     # The first certificate in ca.pem belongs to the authority that signs. The new authority is
     # saved in separate files, so that it is reused if the rotation is interrupted and run again.
     next_authority = files.directory / "next-ca.pem", files.directory / "next-ca-key.pem"
-    new = files.read(next_authority)
-    if new is None:
-        new = x509.new_authority(f"{cluster.name} Consul")
-        files.write(store.write_file, next_authority, new)
-    old = files.read(files.authority)
-    assert old is not None
-    if new.key != old.key:
-        store.write_file(files.authority[0], old.certificate + new.certificate)
+    new_authority = files.read(next_authority)
+    if new_authority is None:
+        new_authority = x509.new_authority(f"{cluster.name} Consul")
+        files.write(store.write_file, next_authority, new_authority)
+    old_authority = files.read(files.authority)
+    assert old_authority is not None
+    if new_authority.key != old_authority.key:
+        store.write_file(files.authority[0], old_authority.certificate + new_authority.certificate)
         work.play("consul")
         work.progress("all nodes also trust the new certificate authority")
-        combined = x509.Pair(new.certificate + old.certificate, new.key)
+        combined = x509.Pair(
+            new_authority.certificate + old_authority.certificate, new_authority.key
+        )
         files.write(store.write_file, files.authority, combined)
     consul_tls.ensure(cluster)
     work.play("consul")
-    work.progress("all servers have certificates of the new authority")
-    store.write_file(files.authority[0], new.certificate)
+    work.progress("all servers have certificates from the new authority")
+    store.write_file(files.authority[0], new_authority.certificate)
     work.play("consul")
     for path in next_authority:
         path.unlink()
@@ -160,7 +162,7 @@ def _keys(work: ConsulOperation, server: Node, *, everywhere: bool = False) -> s
     return set.intersection(*keys_of_rings) if everywhere else set.union(*keys_of_rings)
 
 
-def _keyring(work: ConsulOperation, server: Node, verb: str, key: str) -> None:
+def _change_keyring(work: ConsulOperation, server: Node, verb: str, key: str) -> None:
     path, action = "/v1/operator/keyring", "change the gossip keys"
     body = {"Key": key}
     _retry_keyring(
@@ -169,7 +171,7 @@ def _keyring(work: ConsulOperation, server: Node, verb: str, key: str) -> None:
 
 
 def _retry_keyring(request: Callable[[], Result]) -> Result:
-    """Repeat a request for the keyring until all nodes have answered.
+    """Repeat a keyring request until all nodes have answered.
 
     Consul asks the nodes through gossip, and a busy node may miss the timeout of a few seconds. It
     is safe to install, use or remove a key several times.

@@ -29,12 +29,14 @@ def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str,
     """
     requested = str(variables.get("consul_version") or "")
     work.require(consul.checks(work.cluster.consul))
-    previous = versions(work.view)
-    _refuse_older(requested, previous)
-    nodes = [n for n in _order(work.view) if not requested or previous[n.name] != requested]
+    old_versions = versions(work.view)
+    _refuse_older(requested, old_versions)
+    nodes = [
+        n for n in _upgrade_order(work.view) if not requested or old_versions[n.name] != requested
+    ]
     if not nodes:
         work.progress(f"all nodes already run {requested}")
-        return previous
+        return old_versions
     time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
     file = work.cluster.store.directory / "backups" / f"consul-{time_of_backup}.snap"
     backup.save(work.cluster, file)
@@ -43,7 +45,7 @@ def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str,
         work.play("consul_upgrade", variables, limit=[node.name])
         _wait_until_caught_up(work.view, node)
         version = _version(work.view, node)
-        work.progress(f"{node.name}: {previous[node.name]} -> {version}")
+        work.progress(f"{node.name}: {old_versions[node.name]} -> {version}")
         if requested and version != requested:
             raise MachineError(
                 f"Consul {version} runs instead of {requested}",
@@ -64,7 +66,7 @@ def _version(view: ClusterView, node: Node) -> str:
     return str(agent["Config"]["Version"])
 
 
-def _order(view: ClusterView) -> list[Node]:
+def _upgrade_order(view: ClusterView) -> list[Node]:
     address = consul_api.json(
         view, view.servers[0], "/v1/status/leader", action="ask for the Consul leader"
     )
@@ -76,15 +78,15 @@ def _order(view: ClusterView) -> list[Node]:
 def _wait_until_caught_up(view: ClusterView, node: Node) -> None:
     """Wait until an agent accepts its cluster's tokens.
 
-    A server must also be a healthy voter, and have all present log entries.
+    A server must also be a healthy voter and have all log entries written so far.
     """
     source = next((server for server in view.servers if server != node), node)
-    goal = max(_indexes(view, source).values(), default=0)
+    target_index = max(_indexes(view, source).values(), default=0)
     deadline = time.monotonic() + SETTLE_TIMEOUT
     while (
         (error := _version_error(view, node))
         or consul.autopilot.findings(view)
-        or (node.consul == "server" and _indexes(view, source).get(node.name, 0) < goal)
+        or (node.consul == "server" and _indexes(view, source).get(node.name, 0) < target_index)
     ):
         if time.monotonic() > deadline:
             raise MachineError(
@@ -118,13 +120,13 @@ def _indexes(view: ClusterView, source: Node) -> dict[str, int]:
 
 
 def _refuse_older(requested: str, running: Mapping[str, str]) -> None:
-    newest = max(running.values(), key=_number)
-    if requested and _number(requested) < _number(newest):
+    newest = max(running.values(), key=_version_tuple)
+    if requested and _version_tuple(requested) < _version_tuple(newest):
         raise UsageError(
             f"Consul {requested} may not be able to read the data of the running version {newest}",
             hint="run `provision consul restore` in a new cluster to return to an earlier state",
         )
 
 
-def _number(version: str) -> tuple[int, ...]:
+def _version_tuple(version: str) -> tuple[int, ...]:
     return tuple(int(part) for part in re.findall(r"\d+", version)[:3])

@@ -39,7 +39,7 @@ class Moment:
 
 @dataclass(frozen=True, slots=True)
 class DrillCheck:
-    """A property that was checked after a fault, with the findings that contradict it."""
+    """The result of a check after a fault. The check passed if there are no findings."""
 
     description: str
     findings: Sequence[str]
@@ -80,7 +80,7 @@ class DrillRun:
         view: provides access to the nodes.
         sessions: the connections that ``view`` uses.
         on_moment: called with everything that happens, as it happens.
-        target: the node that the user wants to disturb. None lets the drill choose.
+        target: the node that the user selected for the fault. None lets the drill choose.
     """
 
     def __init__(
@@ -201,7 +201,7 @@ class DrillRun:
             )
 
     def view_without(self, *nodes: Node) -> ClusterView:
-        """Return a view of the other nodes. It does not ask these nodes, which may not answer."""
+        """Return a view that excludes these nodes, because they may not answer."""
         remaining = [node for node in self.view.nodes if node not in nodes]
         return dataclasses.replace(self.view, nodes=remaining)
 
@@ -248,11 +248,11 @@ class Fault:
 
     Parameters:
         cause: a shell script that causes the fault.
-        repair: a shell script that repairs it. It may run several times.
+        repair: a shell script that repairs the fault. The script may run several times.
 
     Attributes:
         began: when the command was sent, in seconds since the drill began. The reply can take a
-            second on a busy machine, so measuring from it would understate recovery times.
+            second on a busy machine, so times measured from the reply would be too short.
     """
 
     def __init__(self, run: DrillRun, node: Node, cause: str, repair: str) -> None:

@@ -35,7 +35,7 @@ def _kill_consul_leader(run: DrillRun) -> None:
     kill = "systemctl kill -s SIGKILL consul; systemctl stop consul"
     fault = Fault(run, leader, kill, "systemctl start consul")
     run.note(f"{leader.name}, the leader of Consul: agent killed")
-    elected = run.wait(
+    elected_at = run.wait(
         f"{' and '.join(server.name for server in others)} follow the same new leader",
         ELECTION_TIMEOUT,
         lambda: new_leader(consul_leader, view, others, leader) is not None,
@@ -44,17 +44,17 @@ def _kill_consul_leader(run: DrillRun) -> None:
     run.note(f"{successor.name if successor else 'another server'} is the new leader")
     writers.wait_for_writes(others, ELECTION_TIMEOUT)
 
-    started = run.note(f"{leader.name}: Consul started again")
+    started_at = run.note(f"{leader.name}: Consul started again")
     fault.repair()
     run.wait_for([consul.autopilot], RECOVERY_TIMEOUT)
-    healthy = run.note("autopilot reports all servers as healthy voters")
+    healthy_at = run.note("autopilot reports all servers as healthy voters")
 
     seconds, reason = minimum or (None, "")
-    run.measure("new leader", elected - fault.began, minimum=seconds, reason=reason)
+    run.measure("new leader", elected_at - fault.began, minimum=seconds, reason=reason)
     run.settle(consul.checks(view.consul), RECOVERY_TIMEOUT)
     pause = writers.check(unaffected=others)
     run.measure("longest pause between writes", pause, minimum=seconds, reason="the election")
-    run.measure("redundant again after the start", healthy - started)
+    run.measure("redundant again after the start", healthy_at - started_at)
 
 
 def _kill_swarm_leader(run: DrillRun) -> None:
@@ -69,40 +69,40 @@ def _kill_swarm_leader(run: DrillRun) -> None:
     kill = "systemctl kill -s SIGKILL docker; systemctl stop docker.socket docker"
     fault = Fault(run, leader, kill, "systemctl start docker.socket docker")
     run.note(f"{leader.name}, the leader of the swarm: Docker Engine killed")
-    elected = run.wait(
+    elected_at = run.wait(
         f"{' and '.join(manager.name for manager in others.managers)} follow the same new leader",
         ELECTION_TIMEOUT,
         lambda: new_leader(swarm_leader, view, others.managers, leader) is not None,
     )
     successor = swarm_leader(view, others.managers[0])
     run.note(f"{successor.name if successor else 'another manager'} is the new leader")
-    written = run.wait(
+    writable_at = run.wait(
         "the swarm accepts changes", ELECTION_TIMEOUT, lambda: not swarm.write.findings(others)
     )
     run.note("the swarm accepts changes")
-    moved = load.service.wait_until_moved(leader, others, RESCHEDULING_TIMEOUT)
+    moved_at = load.service.wait_until_moved(leader, others, RESCHEDULING_TIMEOUT)
 
-    started = run.note(f"{leader.name}: Docker Engine started again")
+    started_at = run.note(f"{leader.name}: Docker Engine started again")
     fault.repair()
     run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
-    ready = run.note(f"all managers report {leader.name} as ready and reachable")
+    ready_at = run.note(f"all managers report {leader.name} as ready and reachable")
 
     run.measure(
-        "new leader", elected - fault.began, minimum=election.seconds, reason=election.reason
+        "new leader", elected_at - fault.began, minimum=election.seconds, reason=election.reason
     )
     run.measure(
         "the swarm accepts changes",
-        written - fault.began,
+        writable_at - fault.began,
         minimum=election.seconds,
         reason="the election",
     )
     run.measure(
         "all replicas run on other nodes",
-        moved - fault.began,
+        moved_at - fault.began,
         minimum=node_down.seconds,
         reason=node_down.reason,
     )
-    run.measure("redundant again after the start", ready - started)
+    run.measure("redundant again after the start", ready_at - started_at)
     run.measure("longest pause between writes to Consul", load.check(unaffected=view.nodes))
 
 

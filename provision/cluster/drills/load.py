@@ -1,6 +1,6 @@
 """Keep the cluster busy during a drill: a service in the swarm, and programs that write to Consul.
 
-Afterwards they show whether a task or a write was lost.
+Afterward, this load shows whether a task or a write was lost.
 """
 
 from __future__ import annotations

@@ -41,7 +41,7 @@ https://github.com/moby/swarmkit/blob/master/manager/dispatcher/nodes.go"""
 
 
 def consul_election(view: ClusterView, server: Node) -> Minimum | None:
-    """Return the time until Consul has a new leader, or None if the agent does not report it."""
+    """Return the time until Consul has a new leader, or None if the timeout is unknown."""
     timeout = consul_heartbeat_timeout(view, server)
     if timeout is None:
         return None

@@ -37,37 +37,37 @@ def _cut_power(run: DrillRun) -> None:
     minimum = (minimum_times.leader_node_down if is_leader else minimum_times.node_down)(
         view, manager
     )
-    powered_off = run.elapsed  # measured before the command, as in Fault
+    powered_off_at = run.elapsed  # measured before the command, as in Fault
     outage = _PowerOutage(run, node)
     run.note(f"{node.name}: powered off")
-    reported_down = run.wait(
+    down_at = run.wait(
         f"the swarm reports {node.name} as down",
         ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT,
         lambda: node_state(others, manager, node) == "down",
     )
     run.note(f"the swarm reports {node.name} as down")
-    moved = load.service.wait_until_moved(node, others, RESCHEDULING_TIMEOUT)
+    moved_at = load.service.wait_until_moved(node, others, RESCHEDULING_TIMEOUT)
     load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
 
-    powered_on = run.note(f"{node.name}: powered on")
+    powered_on_at = run.note(f"{node.name}: powered on")
     outage.end()
     run.note(f"{node.name}: booted")
-    ready, alive = _wait_until_back(run, node)
+    ready_at, alive_at = _wait_until_back(run, node)
 
     run.measure(
         "reported as down by the swarm",
-        reported_down - powered_off,
+        down_at - powered_off_at,
         minimum=minimum.seconds,
         reason=minimum.reason,
     )
     run.measure(
         "all replicas run on other nodes",
-        moved - powered_off,
+        moved_at - powered_off_at,
         minimum=minimum.seconds,
         reason="the same",
     )
-    run.measure("ready in the swarm after power-on", ready - powered_on)
-    run.measure("alive in Consul after power-on", alive - powered_on)
+    run.measure("ready in the swarm after power-on", ready_at - powered_on_at)
+    run.measure("alive in Consul after power-on", alive_at - powered_on_at)
     run.measure("longest pause between writes", load.check(unaffected=others.nodes))
 
 
@@ -117,9 +117,9 @@ def _wait_until_back(run: DrillRun, node: Node) -> tuple[float, float]:
         When the swarm and Consul each reported it as healthy, in seconds since the drill began.
     """
     run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
-    ready = run.note(f"all managers report {node.name} as ready")
+    ready_at = run.note(f"all managers report {node.name} as ready")
     run.wait_for([consul.autopilot, consul.members], RECOVERY_TIMEOUT)
-    return ready, run.note("Consul reports all members as alive")
+    return ready_at, run.note("Consul reports all members as alive")
 
 
 def _reboot(run: DrillRun) -> None:
@@ -134,15 +134,15 @@ def _reboot(run: DrillRun) -> None:
     run.execute(node, "sh", "-c", "(sleep 0.5; systemctl reboot) >/dev/null 2>&1 </dev/null &")
     began = run.note(f"{node.name}: reboot requested")
     run.disconnect(node)
-    booted = run.wait(
+    booted_at = run.wait(
         f"{node.name} has rebooted",
         REBOOT_TIMEOUT,
         lambda: _boot_id(run, node) not in ("", previous_boot),
     )
     run.note(f"{node.name}: rebooted, SSH works")
     run.wait_for([swarm.active], RECOVERY_TIMEOUT)
-    ready, alive = _wait_until_back(run, node)
-    complete = run.wait(
+    ready_at, alive_at = _wait_until_back(run, node)
+    running_at = run.wait(
         "all replicas run",
         RECOVERY_TIMEOUT,
         lambda: load.service.runs_without(None, view, others.managers[0]),
@@ -150,10 +150,10 @@ def _reboot(run: DrillRun) -> None:
     run.note("all replicas run")
     load.writers.wait_for_writes(others.nodes, RECOVERY_TIMEOUT)
 
-    run.measure("SSH works", booted - began)
-    run.measure("ready in the swarm", ready - began)
-    run.measure("alive in Consul", alive - began)
-    run.measure("all replicas run", complete - began)
+    run.measure("SSH works", booted_at - began)
+    run.measure("ready in the swarm", ready_at - began)
+    run.measure("alive in Consul", alive_at - began)
+    run.measure("all replicas run", running_at - began)
     run.measure("longest pause between writes", load.check(unaffected=others.nodes))
 
 
@@ -165,7 +165,7 @@ def _boot_id(run: DrillRun, node: Node) -> str:
 
 _CHAIN = "PROVISION-DRILL"
 
-# The node itself drops packets to and from other nodes, so that SSH from this machine still works.
+# The node drops only packets to and from other nodes, so that SSH from this machine still works.
 # -w waits until Docker has finished changing its own rules.
 _ISOLATE = f"""
 iptables -w -N {_CHAIN}
@@ -201,33 +201,37 @@ def _partition(run: DrillRun) -> None:
 
     isolate = _ISOLATE.format(peers=" ".join(node.address for node in others.nodes))
     fault = Fault(run, isolated, isolate, _RECONNECT)
-    led = [name for name, leads in (("Consul", led_consul), ("the swarm", led_swarm)) if leads]
-    role = f", the leader of {' and '.join(led)}," if led else ""
+    led_systems = [
+        name for name, leads in (("Consul", led_consul), ("the swarm", led_swarm)) if leads
+    ]
+    role = f", the leader of {' and '.join(led_systems)}," if led_systems else ""
     run.note(f"{isolated.name}{role} is isolated from the other nodes")
     if led_consul:
-        elected = run.wait(
+        elected_at = run.wait(
             "the majority follows a new leader of Consul",
             ELECTION_TIMEOUT,
             lambda: new_leader(consul_leader, view, others.servers, isolated) is not None,
         )
         run.note("the majority follows a new leader of Consul")
         seconds, reason = election or (None, "")
-        run.measure("new leader of Consul", elected - fault.began, minimum=seconds, reason=reason)
-    resumed = load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
-    run.measure("the majority accepts writes", resumed - fault.began)
-    moved = _check_isolated(run, load, isolated, fault.began)
+        run.measure(
+            "new leader of Consul", elected_at - fault.began, minimum=seconds, reason=reason
+        )
+    resumed_at = load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
+    run.measure("the majority accepts writes", resumed_at - fault.began)
+    moved_at = _check_isolated(run, load, isolated, fault.began)
     run.measure(
         "all replicas run on other nodes",
-        moved - fault.began,
+        moved_at - fault.began,
         minimum=node_down.seconds,
         reason=node_down.reason,
     )
 
     fault.repair()
-    reconnected = run.note(f"{isolated.name} is connected to the other nodes again")
-    ready, alive = _wait_until_back(run, isolated)
-    run.measure("ready in the swarm after reconnection", ready - reconnected)
-    run.measure("alive in Consul after reconnection", alive - reconnected)
+    reconnected_at = run.note(f"{isolated.name} is connected to the other nodes again")
+    ready_at, alive_at = _wait_until_back(run, isolated)
+    run.measure("ready in the swarm after reconnection", ready_at - reconnected_at)
+    run.measure("alive in Consul after reconnection", alive_at - reconnected_at)
     run.measure("longest pause between writes", load.check(unaffected=others.nodes))
 
 
@@ -241,28 +245,30 @@ def _check_isolated(run: DrillRun, load: BackgroundLoad, isolated: Node, began: 
         The time when all its tasks ran on other nodes. Times are in seconds since the drill began.
     """
     view, others = run.view, run.view_without(isolated)
-    noticed = run.wait(
+    noticed_at = run.wait(
         f"{isolated.name} notices the loss of the quorum",
         ELECTION_TIMEOUT,
         lambda: consul_leader(view, isolated) is None,
     )
-    run.note(f"{isolated.name} has no leader of Consul")
-    run.measure(f"{isolated.name} notices the loss of the quorum", noticed - began)
+    run.note(f"{isolated.name} has no Consul leader")
+    run.measure(f"{isolated.name} notices the loss of the quorum", noticed_at - began)
     writer = load.writers.by_node.get(isolated)
-    previous = writer.acknowledged if writer else 0
-    moved = load.service.wait_until_moved(isolated, others, ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT)
-    accepted = writer.acknowledged - previous if writer else 0
+    writes_before = writer.acknowledged if writer else 0
+    moved_at = load.service.wait_until_moved(
+        isolated, others, ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT
+    )
+    accepted_writes = writer.acknowledged - writes_before if writer else 0
     run.record_check(
         f"{isolated.name} accepts no write while it is isolated",
-        [f"{isolated.name}: {accepted} writes acknowledged"] if accepted else [],
+        [f"{isolated.name}: {accepted_writes} writes acknowledged"] if accepted_writes else [],
     )
     if isolated in view.managers:
-        created = not swarm.write.findings(run.view_without(*others.nodes))
+        created_config = not swarm.write.findings(run.view_without(*others.nodes))
         run.record_check(
             f"{isolated.name} changes nothing in the swarm while it is isolated",
-            [f"{isolated.name} created a config"] if created else [],
+            [f"{isolated.name} created a config"] if created_config else [],
         )
-    return moved
+    return moved_at
 
 
 def _choose_isolated(run: DrillRun) -> Node:
@@ -319,7 +325,7 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
     manager = next((manager for manager in view.managers if manager != node), node)
     node_id = load.service.node_ids[node.name]
     update = f"docker node update --availability {{}} {node_id} >/dev/null"
-    drained = Fault(run, manager, update.format("drain"), update.format(node.availability))
+    drain = Fault(run, manager, update.format("drain"), update.format(node.availability))
     load.service.wait_until_moved(node, view, RECOVERY_TIMEOUT)
     run.execute(node, "systemctl", "restart", "consul")
     run.wait_for([consul.autopilot], RECOVERY_TIMEOUT)
@@ -332,7 +338,7 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
             for manager in view.managers
         ),
     )
-    drained.repair()
+    drain.repair()
     run.wait_for([swarm.active, swarm.nodes], RECOVERY_TIMEOUT)
     run.note(f"{node.name}: Consul and Docker Engine restarted, {node.availability} again")
 

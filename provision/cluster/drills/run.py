@@ -51,7 +51,7 @@ def run_drills(
     """Run drills one after another until one fails, because each drill needs a healthy cluster.
 
     Parameters:
-        node: the node to disturb. None lets each drill choose.
+        node: the node on which to cause the fault. None lets each drill choose.
 
     Raises:
         UsageError: the cluster or node does not exist, the cluster does not allow drills, or

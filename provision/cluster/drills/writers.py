@@ -75,13 +75,13 @@ class Writers:
         Raises:
             MachineError: no write was acknowledged in time.
         """
-        previous = {n: self.by_node[n].acknowledged for n in nodes if n in self.by_node}
+        writes_before = {n: self.by_node[n].acknowledged for n in nodes if n in self.by_node}
         seconds = self._run.wait(
             "writes are acknowledged",
             timeout,
-            lambda: all(self.by_node[node].acknowledged > n for node, n in previous.items()),
+            lambda: all(self.by_node[node].acknowledged > n for node, n in writes_before.items()),
         )
-        self._run.note(f"writes are acknowledged on {_names(list(previous))}")
+        self._run.note(f"writes are acknowledged on {_names(list(writes_before))}")
         return seconds
 
     def check(self, *, unaffected: Sequence[Node]) -> float:
@@ -172,7 +172,7 @@ class KvWriter:
         return self._client.poll() is not None
 
     def stop(self) -> WriterResult:
-        """Stop writing and return the result. It may be called several times."""
+        """Stop writing and return the result. This may be called several times."""
         self._client.kill()  # OpenSSH 9.2 can miss SIGTERM, see `tunnel`.
         self._client.wait()
         self._reader.join()

@@ -144,8 +144,8 @@ def bake(
 ) -> Baked:
     """Create the node image with Docker and Consul for a Debian release, unless it exists.
 
-    If another process creates the same image, this one waits for it. It also removes the temporary
-    nodes of killed processes.
+    If another process creates the same image, this one waits for it. Temporary nodes that killed
+    processes left behind are removed.
 
     Parameters:
         variables: extra variables of the install playbook. Only those that select software have an

@@ -78,7 +78,7 @@ def pack(name: str, tree: Tree, settings: Settings, archive: Path) -> str:
         ):
             try:
                 tree.write(layer)
-                identity = _write(full_name(name), layer, settings, file)
+                image_id = _write(full_name(name), layer, settings, file)
                 file.close()
                 # Temporary files are private. Apply the default permissions instead.
                 mask = os.umask(0)
@@ -89,7 +89,7 @@ def pack(name: str, tree: Tree, settings: Settings, archive: Path) -> str:
                 Path(file.name).unlink(missing_ok=True)
     except OSError as error:
         raise UsageError(f"cannot write {archive}: {error.strerror}") from None
-    return identity
+    return image_id
 
 
 def _digest(file: BinaryIO) -> str:
@@ -101,31 +101,31 @@ def _digest(file: BinaryIO) -> str:
 
 
 def _write(name: str, layer: BinaryIO, settings: Settings, file: IO[bytes]) -> str:
-    content = _digest(layer)
+    layer_digest = _digest(layer)
     config = {
         "architecture": _ARCHITECTURES.get(platform.machine(), platform.machine()),
         "os": "linux",
         "created": _EPOCH,
         "config": settings.config(),
-        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{content}"]},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer_digest}"]},
         "history": [{"created": _EPOCH, "created_by": "provision image pack"}],
     }
     text = json.dumps(config, sort_keys=True).encode()
-    identity = hashlib.sha256(text).hexdigest()
-    manifest = [{"Config": f"{identity}.json", "RepoTags": [name], "Layers": [_LAYER]}]
+    config_digest = hashlib.sha256(text).hexdigest()
+    manifest = [{"Config": f"{config_digest}.json", "RepoTags": [name], "Layers": [_LAYER]}]
     with tarfile.open(fileobj=file, mode="w") as archive:
         entry = tarfile.TarInfo(_LAYER)
         entry.size = layer.seek(0, os.SEEK_END)
         layer.seek(0)
         archive.addfile(entry, layer)
         for path, data in (
-            (f"{identity}.json", text),
+            (f"{config_digest}.json", text),
             ("manifest.json", json.dumps(manifest).encode()),
         ):
             entry = tarfile.TarInfo(path)
             entry.size = len(data)
             archive.addfile(entry, io.BytesIO(data))
-    return f"sha256:{identity}"
+    return f"sha256:{config_digest}"
 
 
 _ROOT = PurePosixPath("/")

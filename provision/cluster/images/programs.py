@@ -22,7 +22,7 @@ _OMITTED_FOLDERS = ("usr/share/doc", "usr/share/man", "usr/share/lintian", "usr/
 
 
 def add_program(tree: Tree, program: Path, target: str) -> None:
-    """Add a program from this machine and its libraries.
+    """Add a program from this machine, together with its libraries.
 
     Raises:
         UsageError: the program or one of its libraries does not exist.

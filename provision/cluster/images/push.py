@@ -49,8 +49,8 @@ def nodes_of(cluster: Cluster, pattern: str) -> list[str]:
         UsageError: no node matches.
     """
     inventory = cluster.inventory()
-    matched = {host.name for host in inventory.match(pattern)}
-    names = [name for name in cluster.endpoints if name in matched]
+    matching_names = {host.name for host in inventory.match(pattern)}
+    names = [name for name in cluster.endpoints if name in matching_names]
     if not names:
         raise UsageError(
             f"--nodes {pattern} matches no node of cluster '{cluster.name}'",
@@ -68,8 +68,10 @@ def nodes_without(cluster: Cluster, image: str) -> list[str]:
         return False
 
     with ThreadPool(max(1, min(len(cluster.endpoints), 16))) as pool:
-        lacking = list(pool.map(lacks, cluster.endpoints))
-    return [node for node, lacks_it in zip(cluster.endpoints, lacking, strict=True) if lacks_it]
+        results = list(pool.map(lacks, cluster.endpoints))
+    return [
+        node for node, lacks_image in zip(cluster.endpoints, results, strict=True) if lacks_image
+    ]
 
 
 def push(
@@ -92,14 +94,14 @@ def push(
     with ThreadPool(len(nodes)) as pool:
         states = list(pool.map(lambda node: _find_engine(cluster, source, node, force), nodes))
     results = [state for state in states if isinstance(state, Pushed)]
-    lacking = [state for state in states if not isinstance(state, Pushed)]
+    targets = [state for state in states if not isinstance(state, Pushed)]
     for result in results:
         if result.error is None:
             progress(result.node, "already has the image")
     if check:
-        results += [Pushed(node, "would be loaded") for node, _ in lacking]
-    elif lacking:
-        results += _send(source, lacking, progress)
+        results += [Pushed(node, "would be loaded") for node, _ in targets]
+    elif targets:
+        results += _send(source, targets, progress)
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
@@ -118,7 +120,7 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
     manager = manager_of(cluster)[1]
     with engine_errors():
         services = manager.get("/services")
-    copied = []
+    copied_images = []
     for image in sorted(set(filter(None, map(_movable_image, services)))):
         nodes = nodes_without(cluster, image)
         source = source_on_managers(cluster, image) if nodes else None
@@ -132,8 +134,8 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
             if result.error:
                 progress(result.node, f"warning: cannot copy image {image}: {result.error}")
         if any(result.outcome == "loaded" for result in results):
-            copied.append(image)
-    return copied
+            copied_images.append(image)
+    return copied_images
 
 
 def _movable_image(service: Mapping[str, Any]) -> str | None:
@@ -149,7 +151,7 @@ def _movable_image(service: Mapping[str, Any]) -> str | None:
 def _find_engine(
     cluster: Cluster, source: ImageSource, node: str, force: bool
 ) -> Pushed | tuple[str, Engine]:
-    """Return the Engine of a node that needs the images, or the result if it does not."""
+    """Return the node and its Engine if the images must be sent, otherwise the final result."""
     try:
         engine = engine_of(cluster, node)
         with engine_errors(node):
@@ -167,9 +169,9 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
 
 
 def _send(
-    source: ImageSource, lacking: Sequence[tuple[str, Engine]], progress: LineProgress
+    source: ImageSource, targets: Sequence[tuple[str, Engine]], progress: LineProgress
 ) -> list[Pushed]:
-    pipes = [Pipe() for _ in lacking]
+    pipes = [Pipe() for _ in targets]
     fanout = Fanout(pipes)
     finished = threading.Event()
     reporter = threading.Thread(
@@ -177,10 +179,10 @@ def _send(
     )
     reporter.start()
     try:
-        with ThreadPoolExecutor(len(lacking)) as pool:
+        with ThreadPoolExecutor(len(targets)) as pool:
             loads = [
                 pool.submit(_load, node, engine, pipe, source, progress)
-                for (node, engine), pipe in zip(lacking, pipes, strict=True)
+                for (node, engine), pipe in zip(targets, pipes, strict=True)
             ]
             try:
                 with source.chunks() as chunks:
@@ -204,8 +206,8 @@ def _load(
             # The Engine answers after it has unpacked the images, which may take a long time.
             names = load(engine.waiting(), cast(Any, pipe))
             if source.images and not has_images(engine, source):
-                loaded = ", ".join(names) or "nothing"
-                raise ModuleFailed(f"the Engine loaded {loaded} instead of the image")
+                loaded_names = ", ".join(names) or "nothing"
+                raise ModuleFailed(f"the Engine loaded {loaded_names} instead of the image")
     except TaskFailed as error:
         return Pushed(node, "failed", error=error)
     finally:
@@ -218,14 +220,14 @@ def _load(
 def _show_progress(
     fanout: Fanout, size: int, finished: threading.Event, progress: LineProgress
 ) -> None:
-    reported = -1
+    reported_bytes = -1
     while not finished.wait(_PROGRESS_INTERVAL):
         if fanout.is_complete:
             progress("", f"sent all {fanout.sent >> 20} MiB; the nodes are unpacking the image")
             return
-        if fanout.sent != reported:
-            reported = fanout.sent
-            progress("", f"sent {reported >> 20} of about {size >> 20} MiB")
+        if fanout.sent != reported_bytes:
+            reported_bytes = fanout.sent
+            progress("", f"sent {reported_bytes >> 20} of about {size >> 20} MiB")
 
 
 _MAX_BUFFERED_CHUNKS = 16

@@ -27,7 +27,7 @@ from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 
 DEFAULT_IMAGE = "provision-registry:2"
-"""provision creates this image from Debian's package."""
+"""The image that provision builds from Debian's package."""
 PACKAGE = "docker-registry"
 PORT = 5000
 
@@ -58,7 +58,7 @@ class Registry:
 
 def registry_of(cluster: Cluster) -> Registry:
     """Return the registry of a cluster. Raises UsageError if it has none."""
-    path = _variables(cluster.store)
+    path = _variables_file(cluster.store)
     if not path.exists():
         raise UsageError(
             f"cluster '{cluster.name}' has no registry",
@@ -76,23 +76,23 @@ def registry_of(cluster: Cluster) -> Registry:
 def _declare(
     cluster: Cluster, node: str | None, host: str | None, port: int | None, image: str | None
 ) -> Registry:
-    """Return the registry with new settings. None keeps the present value.
+    """Return the registry with new settings. None keeps the current value.
 
     Raises:
         UsageError: the node does not exist.
     """
     cluster.require_machines()
-    present = registry_of(cluster) if _variables(cluster.store).exists() else None
+    existing = registry_of(cluster) if _variables_file(cluster.store).exists() else None
     if node is None:
         managers = (candidate for candidate in cluster.nodes if candidate.swarm == "manager")
-        node = present.node if present else next(managers).name
+        node = existing.node if existing else next(managers).name
     name = cluster.node(node).name
-    present_host = present.host if present and present.node == name else None
+    existing_host = existing.host if existing and existing.node == name else None
     return Registry(
         name,
-        host or present_host or cluster.endpoints[name].cluster_address,
-        port or (present.port if present else PORT),
-        image or (present.image if present else DEFAULT_IMAGE),
+        host or existing_host or cluster.endpoints[name].cluster_address,
+        port or (existing.port if existing else PORT),
+        image or (existing.image if existing else DEFAULT_IMAGE),
     )
 
 
@@ -110,7 +110,7 @@ def run(
     """Run the registry. This first copies the default image to the registry's node.
 
     Parameters:
-        node, host, port, image: new settings for the registry. None keeps the present value.
+        node, host, port, image: new settings for the registry. None keeps the current value.
 
     Raises:
         UsageError: the node does not exist.
@@ -118,16 +118,16 @@ def run(
     """
     with Cluster.open_for_change(workspace, name) as cluster:
         registry = _declare(cluster, node, host, port, image)
-        _certificates(cluster, registry)
+        _issue_certificates(cluster, registry)
         cluster.store.write_file(
-            _variables(cluster.store),
+            _variables_file(cluster.store),
             yaml.safe_dump(
                 {
                     "registry_node": registry.node,
                     "registry_host": registry.host,
                     "registry_port": registry.port,
                     "registry_image": registry.image,
-                    "registry_tls_files": str(_files(cluster.store)),
+                    "registry_tls_files": str(_tls_folder(cluster.store)),
                 }
             ),
         )
@@ -183,37 +183,37 @@ def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> 
                 raise result.error
 
 
-def _files(store: ClusterStore) -> Path:
+def _tls_folder(store: ClusterStore) -> Path:
     return store.directory / "registry"
 
 
-def _variables(store: ClusterStore) -> Path:
+def _variables_file(store: ClusterStore) -> Path:
     return store.secrets.with_name("registry.yml")
 
 
-def _certificates(cluster: Cluster, registry: Registry) -> None:
+def _issue_certificates(cluster: Cluster, registry: Registry) -> None:
     """Issue the registry's certificates, which have a separate certificate authority."""
-    folder = _files(cluster.store)
+    folder = _tls_folder(cluster.store)
     write: Callable[[Path, str], None] = cluster.store.write_file
 
     def paths(name: str) -> tuple[Path, Path]:
         return folder / f"{name}.pem", folder / f"{name}-key.pem"
 
-    def fresh(pair: certificates.Pair | None) -> bool:
+    def is_fresh(pair: certificates.Pair | None) -> bool:
         return pair is not None and pair.days_left() >= RENEW_BEFORE
 
     authority = TlsFiles.read(paths("ca"))
-    if authority is None or not fresh(authority):
+    if authority is None or not is_fresh(authority):
         authority = certificates.new_authority(f"{cluster.name} registry")
         TlsFiles.write(write, paths("ca"), authority)
     names = [registry.host, registry.node, cluster.endpoints[registry.node].cluster_address]
     names = list(dict.fromkeys(filter(None, [*names, "localhost", "127.0.0.1"])))
     server = TlsFiles.read(paths("server"))
     if server is None or not (
-        fresh(server) and server.issued_by(authority) and server.names == set(names)
+        is_fresh(server) and server.issued_by(authority) and server.names == set(names)
     ):
         TlsFiles.write(write, paths("server"), certificates.new_server(authority, names))
     client = TlsFiles.read(paths("client"))
-    if client is None or not (fresh(client) and client.issued_by(authority)):
+    if client is None or not (is_fresh(client) and client.issued_by(authority)):
         client = certificates.new_client(authority, f"{cluster.name} nodes")
         TlsFiles.write(write, paths("client"), client)

@@ -86,27 +86,27 @@ def create(
         tls.ensure(cluster)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
-        created = ClusterMachine(cluster, machine.name)
-        is_renamed = created.driver == "static" and machine.rename
+        cluster_machine = ClusterMachine(cluster, machine.name)
+        is_renamed = cluster_machine.driver == "static" and machine.rename
         playbooks = ["hostname", "docker"] if is_renamed else ["docker"]
         run_playbooks(cluster, playbooks, subscribers=subscribers, limit=[machine.name])
-    return created
+    return cluster_machine
 
 
 def _declare(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:
     """Return the cluster with the machine in its shape."""
     state = store.read()
-    present = Shape(**state.shape) if state is not None else None
-    entry = _entry(state, present, machine, progress)
-    if present is None:
+    saved_shape = Shape(**state.shape) if state is not None else None
+    entry = _entry(state, saved_shape, machine, progress)
+    if saved_shape is None:
         shape = Shape(nodes=0, managers=1, named=(entry,))
     else:
-        named = [*(other for other in present.named if other.name != entry.name), entry]
+        named = [*(other for other in saved_shape.named if other.name != entry.name), entry]
         named.sort(key=lambda entry: entry.index)
-        shape = dataclasses.replace(present, named=tuple(named))
-    main = state.driver if state is not None else entry.driver
+        shape = dataclasses.replace(saved_shape, named=tuple(named))
+    main_driver = state.driver if state is not None else entry.driver
     options = state.driver_options if state is not None else {}
-    return Cluster.declared(store, state, shape, main, options, selected_driver=entry.driver)
+    return Cluster.declared(store, state, shape, main_driver, options, selected_driver=entry.driver)
 
 
 def _entry(
@@ -120,30 +120,32 @@ def _entry(
             f"'{machine.name}' is the name of a numbered node",
             hint="run `provision up` to create it",
         )
-    present = named.get(machine.name)
-    exists = present is not None and state is not None and machine.name in state.machines
+    saved_entry = named.get(machine.name)
+    exists = saved_entry is not None and state is not None and machine.name in state.machines
     settings = {
         key: value
         for key in ("cpus", "memory", "disk", "image")
         if (value := getattr(machine, key)) is not None
     }
     driver = machine.driver if machine.driver not in (None, "auto") else None
-    if present is not None and exists:
-        _refuse_changes(present, settings, driver)
-        changes = {**settings, "options": {**present.options, **machine.options}}
+    if saved_entry is not None and exists:
+        _refuse_changes(saved_entry, settings, driver)
+        changes = {**settings, "options": {**saved_entry.options, **machine.options}}
         if machine.tls_sans:
             changes["tls_sans"] = tuple(machine.tls_sans)
-        return dataclasses.replace(present, **changes)
+        return dataclasses.replace(saved_entry, **changes)
     if driver is None and state is not None and state.driver != "static":
         driver = state.driver
     if driver is None:
         driver, reason = choose_driver()
         progress("", f"driver {driver}: {reason}")
-    used = {entry.index for entry in named.values()}
-    free = next(index for index in itertools.count(FIRST_NAMED_INDEX) if index not in used)
+    used_indexes = {entry.index for entry in named.values()}
+    free_index = next(
+        index for index in itertools.count(FIRST_NAMED_INDEX) if index not in used_indexes
+    )
     return Named(
         name=machine.name,
-        index=present.index if present else free,
+        index=saved_entry.index if saved_entry else free_index,
         driver=driver,
         options=dict(machine.options),
         tls_sans=tuple(machine.tls_sans),
@@ -151,12 +153,12 @@ def _entry(
     )
 
 
-def _refuse_changes(present: Named, settings: Mapping[str, Any], driver: str | None) -> None:
-    changed = [key for key, value in settings.items() if getattr(present, key) != value]
-    if driver is not None and driver != present.driver:
-        changed.append("driver")
-    if changed:
+def _refuse_changes(saved_entry: Named, settings: Mapping[str, Any], driver: str | None) -> None:
+    changed_keys = [key for key, value in settings.items() if getattr(saved_entry, key) != value]
+    if driver is not None and driver != saved_entry.driver:
+        changed_keys.append("driver")
+    if changed_keys:
         raise UsageError(
-            f"machine '{present.name}' exists with another {' and '.join(changed)}",
-            hint=f"choose another name, or run `provision machine rm {present.name}` first",
+            f"machine '{saved_entry.name}' exists with a different {' and '.join(changed_keys)}",
+            hint=f"choose another name, or run `provision machine rm {saved_entry.name}` first",
         )

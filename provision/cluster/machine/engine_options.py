@@ -11,7 +11,7 @@ from provision.located import plain_yaml
 
 # Options of dockerd that have a different name in daemon.json, because they accept several values
 # https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file
-_LISTS = {
+_LIST_OPTIONS = {
     "label": "labels",
     "storage-opt": "storage-opts",
     "exec-opt": "exec-opts",
@@ -23,7 +23,7 @@ _LISTS = {
     "registry-mirror": "registry-mirrors",
     "node-generic-resource": "node-generic-resources",
 }
-_MAPS = {"log-opt": "log-opts"}
+_MAP_OPTIONS = {"log-opt": "log-opts"}
 _REFUSED_OPTIONS = {
     "host": "the socket unit configures the Engine's addresses",
     "hosts": "the socket unit configures the Engine's addresses",
@@ -97,9 +97,9 @@ def _add(options: dict[str, Any], text: str) -> None:
     key, equals, value = text.lstrip("-").partition("=")
     if key in _REFUSED_OPTIONS:
         raise UsageError(f"--engine-opt {key} is not possible: {_REFUSED_OPTIONS[key]}")
-    if key in _MAPS:
-        name, _, inner = value.partition("=")
-        options.setdefault(_MAPS[key], {})[name] = inner
+    if key in _MAP_OPTIONS:
+        name, _, entry_value = value.partition("=")
+        options.setdefault(_MAP_OPTIONS[key], {})[name] = entry_value
     elif key == "add-runtime":
         name, path = _fields(key, value, r"([^=]+)=(.+)", "NAME=PATH")
         options.setdefault("runtimes", {})[name] = {"path": path}
@@ -110,8 +110,8 @@ def _add(options: dict[str, Any], text: str) -> None:
     elif key == "default-address-pool":
         base, size = _fields(key, value, r"base=([^,]+),size=(\d+)", "base=CIDR,size=BITS")
         options.setdefault("default-address-pools", []).append({"base": base, "size": int(size)})
-    elif key in _LISTS:
-        options.setdefault(_LISTS[key], []).append(value)
+    elif key in _LIST_OPTIONS:
+        options.setdefault(_LIST_OPTIONS[key], []).append(value)
     else:
         options[key] = plain_yaml(value, f"--engine-opt {key}") if equals else True
 

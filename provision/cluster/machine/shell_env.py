@@ -40,11 +40,11 @@ def without_proxy(url: str, *, always: bool = False) -> dict[str, str]:
     if not always and not download_proxies():
         return {}
     host = urlsplit(url).hostname or ""
-    changed = {}
+    new_values = {}
     for name in [name for name in ("no_proxy", "NO_PROXY") if name in os.environ] or ["NO_PROXY"]:
         hosts = [entry for entry in os.environ.get(name, "").split(",") if entry]
-        changed[name] = ",".join(hosts if host in hosts else [*hosts, host])
-    return changed
+        new_values[name] = ",".join(hosts if host in hosts else [*hosts, host])
+    return new_values
 
 
 def this_shell(environment: Mapping[str, str] = os.environ) -> str:

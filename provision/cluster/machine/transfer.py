@@ -23,7 +23,7 @@ Find = Callable[[str], ClusterMachine]
 def copy_command(
     find: Find, source: str, target: str, *, recursive: bool, quiet: bool, delta: bool
 ) -> Iterator[list[str]]:
-    """Yield the command that copies files. It is only valid inside the ``with`` block.
+    """Yield the command that copies files. The command is only valid inside the ``with`` block.
 
     Parameters:
         find: returns a machine by name.

@@ -55,17 +55,17 @@ def rows(work: Operation) -> list[Row]:
     manager = answering_manager(view)
     swarm_members = members(view, manager)
     counts = Counter(str(task.get("NodeID")) for task in active(tasks(view, manager)))
-    consul = _consul(view)
+    consul_states = _consul_states(view)
     member_of = {member.name: member for member in swarm_members}
     specs = work.cluster.shape.specs(work.cluster.name)
     nodes = [work.cluster.node(spec.name) for spec in specs]
-    declared = {node.name for node in nodes}
+    declared_names = {node.name for node in nodes}
     return [
-        *(_row(n, member_of.get(n.name), counts, consul.get(n.name)) for n in nodes),
+        *(_row(n, member_of.get(n.name), counts, consul_states.get(n.name)) for n in nodes),
         *(
             _row(Node(member.name, "", "", ""), member, counts, None)
             for member in swarm_members
-            if member.name not in declared
+            if member.name not in declared_names
         ),
     ]
 
@@ -89,7 +89,7 @@ def _row(node: Node, member: Member | None, counts: Counter[str], consul: str | 
     )
 
 
-def _consul(view: ClusterView) -> dict[str, str]:
+def _consul_states(view: ClusterView) -> dict[str, str]:
     """Return the state of each node in Consul, or an empty mapping if no server answers."""
     for server in view.servers:
         try:
@@ -103,7 +103,7 @@ def _consul(view: ClusterView) -> dict[str, str]:
 
 
 def overview(workspace: Path, name: str, hosts: Collection[str] = ()) -> list[NodeRecord]:
-    """Return the current state of a cluster's nodes, or an empty list if it does not exist.
+    """Return the current state of a cluster's nodes, or an empty list if there is no cluster.
 
     Parameters:
         hosts: the hosts on which playbooks ran. The list is empty if none of them is a node.
@@ -132,7 +132,7 @@ def describe(view: ClusterView) -> list[NodeRecord]:
         swarm = {member.name: member for member in swarm_members}
         services = _count_tasks(view, manager, swarm_members)
     leaders = (consul_leader(view, server) for server in view.servers)
-    consul = next(filter(None, leaders), None)
+    leader = next(filter(None, leaders), None)
     nodes = []
     for node in view.nodes:
         member = swarm.get(node.name)
@@ -142,7 +142,7 @@ def describe(view: ClusterView) -> list[NodeRecord]:
                 address=node.address,
                 roles={
                     "Swarm": "leader" if member and member.leader else node.swarm,
-                    "Consul": "leader" if node == consul else node.consul,
+                    "Consul": "leader" if node == leader else node.consul,
                 },
                 state=member.state if member else "",
                 services=services.get(node.name, {}),

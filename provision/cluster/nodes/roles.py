@@ -110,7 +110,7 @@ class ClusterState:
         return next((member.name for member in self.members or () if member.leader), "")
 
     def require(self, node: Node, doing: str, *, force: bool) -> list[str]:
-        """Check that the quorums survive the loss of a node, and return its effects as text.
+        """Check that the quorums survive the loss of a node, and describe the effects of the loss.
 
         Parameters:
             force: continue even if the cluster loses its fault tolerance.

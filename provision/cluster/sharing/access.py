@@ -66,11 +66,11 @@ def grant(
     """
     with Cluster.open_for_change(workspace, name) as cluster:
         cluster.require_machines()
-        granted = Grants(cluster.store).add(person, ssh_keys)
+        new_grant = Grants(cluster.store).add(person, ssh_keys)
         tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
-        return AccessChange(cluster, granted, nodes_refusing(cluster, granted))
+        return AccessChange(cluster, new_grant, nodes_refusing(cluster, new_grant))
 
 
 def revoke(
@@ -82,7 +82,7 @@ def revoke(
     subscribers: Sequence[Subscriber] = (),
     rotate: bool = False,
 ) -> AccessChange:
-    """Revoke a person's access to all nodes, and check that they are refused.
+    """Revoke a person's access to all nodes, and check that the nodes refuse the person.
 
     Docker Engines restart one after another, because they read the list of authorities only when
     they start. The swarm gets new join tokens, because the person could read the old ones. The
@@ -98,25 +98,25 @@ def revoke(
     """
     with Cluster.open_for_change(workspace, name) as cluster:
         grants = Grants(cluster.store)
-        revoked = grants.find(person)
-        grants.mark_revoked(revoked)
+        revoked_grant = grants.find(person)
+        grants.mark_revoked(revoked_grant)
         grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
         tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
             access.replace_join_tokens()
-            findings = nodes_accepting(cluster, revoked)
+            findings = nodes_accepting(cluster, revoked_grant)
             if rotate and not findings:
                 access.replace_consul_secrets()
         if not findings:
-            grants.forget(revoked)
-        return AccessChange(cluster, revoked, findings)
+            grants.forget(revoked_grant)
+        return AccessChange(cluster, revoked_grant, findings)
 
 
 class _NodeAccess:
-    """Update the access to all nodes.
+    """Apply access changes to all nodes.
 
-    A failure on one node is only reported, because the final check finds it again.
+    A failure on one node is reported but not raised, because the final check detects it.
     """
 
     def __init__(
@@ -244,9 +244,9 @@ def _try_certificate(address: tuple[str, int], context: ssl.SSLContext) -> tuple
     Raises:
         OSError: the Engine does not answer.
     """
-    with socket.create_connection(address, timeout=_TIMEOUT) as plain:
+    with socket.create_connection(address, timeout=_TIMEOUT) as tcp_socket:
         try:
-            with context.wrap_socket(plain, server_hostname=address[0]) as connection:
+            with context.wrap_socket(tcp_socket, server_hostname=address[0]) as connection:
                 connection.sendall(b"GET /_ping HTTP/1.0\r\n\r\n")
                 response = connection.recv(64).decode("latin-1")
         except (ssl.SSLError, ConnectionResetError, BrokenPipeError) as error:

@@ -34,7 +34,7 @@ class Exported:
 
     Parameters:
         text: the encrypted text.
-        own_keys: machines to which only the user's own SSH key has access. It is not exported.
+        own_keys: machines that use the user's own SSH key, which is not exported.
     """
 
     cluster: Cluster
@@ -59,14 +59,14 @@ def export(workspace: Path, name: str, passphrase: str, person: str | None = Non
         assert state is not None
         origin = Origin.of_workspace(cluster.store, person or "")
         if person is None:
-            bundle = Bundle(origin, _portable(state, cluster), dict(_all_files(cluster)))
+            bundle = Bundle(origin, _portable_state(state, cluster), dict(_all_files(cluster)))
         else:
             grant = Grants(cluster.store).find(person)
             if grant.revoked:
                 raise UsageError(f"the access of '{person}' is revoked")
             ssh_keys = () if grant.private_key.exists() else tuple(grant.ssh_keys)
             files = dict(_files_for_person(cluster, grant))
-            bundle = Bundle(origin, _portable(state, None), files, ssh_keys)
+            bundle = Bundle(origin, _portable_state(state, None), files, ssh_keys)
         own_keys = [
             name
             for name, endpoint in cluster.endpoints.items()
@@ -75,7 +75,7 @@ def export(workspace: Path, name: str, passphrase: str, person: str | None = Non
         return Exported(cluster, sealed.seal(bundle.dump(), passphrase), own_keys)
 
 
-def _portable(state: ClusterState, cluster: Cluster | None) -> ClusterState:
+def _portable_state(state: ClusterState, cluster: Cluster | None) -> ClusterState:
     """Return the state without paths of this machine.
 
     Parameters:
@@ -84,8 +84,8 @@ def _portable(state: ClusterState, cluster: Cluster | None) -> ClusterState:
     """
 
     def key(endpoint: Endpoint) -> Path | None:
-        keep = cluster is not None and not _has_own_key(endpoint, cluster)
-        return Path(CLUSTER_KEY) if keep else None
+        uses_cluster_key = cluster is not None and not _has_own_key(endpoint, cluster)
+        return Path(CLUSTER_KEY) if uses_cluster_key else None
 
     machines = {
         name: dataclasses.replace(
@@ -123,21 +123,25 @@ def _all_files(cluster: Cluster) -> Iterator[tuple[str, str]]:
 
 
 def _files_for_person(cluster: Cluster, grant: Grant) -> Iterator[tuple[str, str]]:
-    """Yield the files for a person. The person cannot grant access to others with them."""
+    """Yield the files for a person, without the keys that are needed to grant access to others."""
     root = cluster.store.directory
-    shared = [root / SECRETS, root / "tls" / "ca.pem", *(root / "tls" / "servers").glob("*.pem")]
-    shared += [root / "consul" / name for name in ("ca.pem", "cert.pem", "key.pem")]
-    for path in shared:
+    shared_files = [
+        root / SECRETS,
+        root / "tls" / "ca.pem",
+        *(root / "tls" / "servers").glob("*.pem"),
+    ]
+    shared_files += [root / "consul" / name for name in ("ca.pem", "cert.pem", "key.pem")]
+    for path in shared_files:
         if path.is_file() and not path.name.endswith("-key.pem"):
             yield path.relative_to(root).as_posix(), path.read_text(encoding="utf-8")
-    personal = dict(zip(("tls/cert.pem", "tls/key.pem"), grant.certificate, strict=True))
+    personal_files = dict(zip(("tls/cert.pem", "tls/key.pem"), grant.certificate, strict=True))
     if grant.private_key.exists():
-        personal[CLUSTER_KEY] = grant.private_key
-    for name, path in personal.items():
+        personal_files[CLUSTER_KEY] = grant.private_key
+    for name, path in personal_files.items():
         yield name, path.read_text(encoding="utf-8")
 
 
-# Valid paths in the cluster's directory, without hidden names. An export may be malicious.
+# An export may be malicious, so it may contain only these paths, and no hidden files.
 _WORD = r"[A-Za-z0-9_@][A-Za-z0-9_.@-]*"
 _PATH = re.compile(
     r"id|id_ed25519(?:\.pub)?|group_vars/all/secrets\.yml"

@@ -81,7 +81,7 @@ def import_cluster(
         raise UsageError(f"the private key {ssh_key} does not exist")
     store = ClusterStore(workspace, name)
     with store.lock(imported=True):
-        _refuse_other(store, bundle, take_over=take_over)
+        _refuse_overwrite(store, bundle, take_over=take_over)
         if take_over:
             return _take_over(store, bundle, ssh_key)
         return _import_as_guest(store, bundle, ssh_key)
@@ -91,11 +91,11 @@ def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) 
     _clear(store)
     origins.write(store, bundle.origin)
     for path, text in bundle.files.items():
-        if not _home_only(path):
+        if not _is_home_only(path):
             store.write_file(store.directory / path, text)
     # Playbooks that use this inventory must not replace the certificates on the nodes.
-    keep = dump_data({"docker_tls": True, "docker_tls_keep": True})
-    store.write_file(store.secrets.with_name("tls.yml"), keep)
+    tls_variables = dump_data({"docker_tls": True, "docker_tls_keep": True})
+    store.write_file(store.secrets.with_name("tls.yml"), tls_variables)
     if bundle.origin.person and ssh_key is None:
         if CLUSTER_KEY in bundle.files:
             ssh_key = store.private_key
@@ -142,10 +142,10 @@ def _save(
         for name, record in state.machines.items()
     }
     cluster = Cluster.from_state(store, dataclasses.replace(state, machines=machines))
-    servers = StaticDriver()
+    static_driver = StaticDriver()
     for name, record in machines.items():
-        if ClusterMachine(cluster, name).driver == servers.name:
-            servers.remember(cluster.spec, name, record.spec.index, record.endpoint)
+        if ClusterMachine(cluster, name).driver == static_driver.name:
+            static_driver.remember(cluster.spec, name, record.spec.index, record.endpoint)
     cluster.save()
     return Imported(cluster, bundle, [n for n, r in machines.items() if not r.endpoint.key_file])
 
@@ -165,14 +165,14 @@ def _as_servers(state: ClusterState) -> ClusterState:
         for spec in shape.specs(state.cluster)
     ]
     # Managers are identified by their index, which stays the same.
-    servers = dataclasses.replace(
+    static_shape = dataclasses.replace(
         shape, nodes=0, numbers=(), named=named, leaders=shape.manager_indexes
     )
     return dataclasses.replace(
         state,
         driver=StaticDriver.name,
         driver_options={},
-        shape=dataclasses.asdict(servers),
+        shape=dataclasses.asdict(static_shape),
     )
 
 
@@ -198,7 +198,7 @@ def _server_options(endpoint: Endpoint) -> dict[str, str]:
     }
 
 
-def _refuse_other(store: ClusterStore, bundle: Bundle, *, take_over: bool) -> None:
+def _refuse_overwrite(store: ClusterStore, bundle: Bundle, *, take_over: bool) -> None:
     """Refuse to overwrite another cluster, or this one in its home workspace."""
     if store.read() is None:
         return
@@ -230,7 +230,7 @@ def _clear(store: ClusterStore) -> None:
             path.unlink()
 
 
-def _home_only(path: str) -> bool:
-    """Return whether only the home workspace needs a file, such as the keys of authorities."""
+def _is_home_only(path: str) -> bool:
+    """Return whether only the home workspace needs a file, such as the key of an authority."""
     is_key = path.startswith(("tls/", "consul/")) and path.endswith("-key.pem")
     return is_key or path == "id" or path.startswith(_HOME_ONLY)

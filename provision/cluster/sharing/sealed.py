@@ -51,15 +51,15 @@ def seal(plain: bytes, passphrase: str) -> str:
             hint=f"use at least {MIN_LENGTH}, because anyone with the file can try to guess it",
         )
     salt, nonce = os.urandom(16), os.urandom(12)
-    key, proof = _keys(passphrase, salt, _COST)
+    key, proof = _derive_keys(passphrase, salt, _COST)
     header = {
-        "kdf": {"name": "scrypt", **_COST, "salt": _encoded(salt)},
-        "cipher": {"name": "AES-256-GCM", "nonce": _encoded(nonce)},
-        "proof": _encoded(proof),
+        "kdf": {"name": "scrypt", **_COST, "salt": _to_base64(salt)},
+        "cipher": {"name": "AES-256-GCM", "nonce": _to_base64(nonce)},
+        "proof": _to_base64(proof),
     }
     head = f"{MAGIC} {VERSION}\n{json.dumps(header)}"
     body = AESGCM(key).encrypt(nonce, zlib.compress(plain, 9), head.encode())
-    return "\n".join([head, *textwrap.wrap(_encoded(body), 76)]) + "\n"
+    return "\n".join([head, *textwrap.wrap(_to_base64(body), 76)]) + "\n"
 
 
 def unseal(text: str, passphrase: str) -> bytes:
@@ -83,29 +83,29 @@ def unseal(text: str, passphrase: str) -> bytes:
         )
     try:
         header = json.loads(lines[1])
-        cost, salt = _cost(header["kdf"]), _decoded(header["kdf"]["salt"])
-        nonce, proof = _decoded(header["cipher"]["nonce"]), _decoded(header["proof"])
-        body = _decoded("".join(lines[2:]))
+        cost, salt = _cost(header["kdf"]), _from_base64(header["kdf"]["salt"])
+        nonce, proof = _from_base64(header["cipher"]["nonce"]), _from_base64(header["proof"])
+        body = _from_base64("".join(lines[2:]))
     except (IndexError, KeyError, TypeError, ValueError, Base64Error):
-        raise _damaged() from None
-    key, expected = _keys(passphrase, salt, cost)
-    if not hmac.compare_digest(proof, expected):
+        raise _damaged_error() from None
+    key, expected_proof = _derive_keys(passphrase, salt, cost)
+    if not hmac.compare_digest(proof, expected_proof):
         raise UsageError(
             "the passphrase is wrong",
             hint="try again; if the passphrase is right, the first two lines of the file were "
             "changed",
         )
     try:
-        packed = AESGCM(key).decrypt(nonce, body, "\n".join(lines[:2]).encode())
+        compressed = AESGCM(key).decrypt(nonce, body, "\n".join(lines[:2]).encode())
     except (InvalidTag, ValueError):
-        raise _damaged() from None
-    return zlib.decompressobj().decompress(packed, _MAX_SIZE)
+        raise _damaged_error() from None
+    return zlib.decompressobj().decompress(compressed, _MAX_SIZE)
 
 
-def _keys(passphrase: str, salt: bytes, cost: Mapping[str, int]) -> tuple[bytes, bytes]:
+def _derive_keys(passphrase: str, salt: bytes, cost: Mapping[str, int]) -> tuple[bytes, bytes]:
     """Return the key for the encryption, and the value that verifies the passphrase."""
-    derived = Scrypt(salt=salt, length=64, **cost).derive(passphrase.encode())
-    return derived[:32], hmac.digest(derived[32:], MAGIC.encode(), "sha256")
+    key_material = Scrypt(salt=salt, length=64, **cost).derive(passphrase.encode())
+    return key_material[:32], hmac.digest(key_material[32:], MAGIC.encode(), "sha256")
 
 
 def _cost(kdf: Mapping[str, Any]) -> dict[str, int]:
@@ -115,16 +115,16 @@ def _cost(kdf: Mapping[str, Any]) -> dict[str, int]:
     return cost
 
 
-def _damaged() -> DataError:
+def _damaged_error() -> DataError:
     return DataError(
         "the export is damaged or incomplete; nothing was imported",
         hint="ask the sender for the file again",
     )
 
 
-def _encoded(data: bytes) -> str:
+def _to_base64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def _decoded(text: str) -> bytes:
+def _from_base64(text: str) -> bytes:
     return base64.b64decode(text, validate=True)

@@ -27,7 +27,7 @@ def read_public_keys(path: Path) -> tuple[str, ...]:
             hint=f"use the public key, which is usually in {path}.pub",
         )
     lines = [line.strip() for line in text.splitlines()]
-    keys = tuple(_key(line, path) for line in lines if line and not line.startswith("#"))
+    keys = tuple(_parse_key(line, path) for line in lines if line and not line.startswith("#"))
     if not keys:
         raise UsageError(f"{path} contains no key")
     return keys
@@ -42,18 +42,18 @@ def format_fingerprint(key: str) -> str:
 
 def find_private_key(keys: Sequence[str], folder: Path) -> Path | None:
     """Return the private key in a folder that belongs to one of the public keys, or None."""
-    for public in sorted(folder.glob("*.pub")):
+    for public_file in sorted(folder.glob("*.pub")):
         try:
-            fields = public.read_text(encoding="utf-8").split()
+            fields = public_file.read_text(encoding="utf-8").split()
         except (OSError, UnicodeDecodeError):
             continue
-        private = public.with_suffix("")
-        if " ".join(fields[:2]) in keys and private.is_file():
-            return private
+        private_file = public_file.with_suffix("")
+        if " ".join(fields[:2]) in keys and private_file.is_file():
+            return private_file
     return None
 
 
-def _key(line: str, path: Path) -> str:
+def _parse_key(line: str, path: Path) -> str:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 

@@ -24,8 +24,8 @@ KEY = "swarm_unlock_key"
 """The name of the key in the cluster's secrets."""
 
 PREVIOUS_KEYS = "swarm_unlock_key_before"
-"""The name of earlier keys in the secrets. They are separated by spaces, the latest first. Managers
-that were off when the key changed still need them."""
+"""The name of the secret that holds earlier keys, separated by spaces, newest first. Managers that
+were off when the key changed still need them."""
 
 PROPAGATION_TIMEOUT = 90.0
 """Seconds to wait for all managers to encrypt or decrypt their private keys."""
@@ -89,14 +89,16 @@ def save_key(work: Operation) -> str | None:
             hint=f"run `docker swarm unlock-key` on {manager.name} to see it",
         )
     store = work.cluster.store
-    present = store.read_secrets()
-    secrets = {name: text for name, text in present.items() if name not in (KEY, PREVIOUS_KEYS)}
-    previous_keys = [saved for saved in _saved_keys(present) if saved != key]
+    saved_secrets = store.read_secrets()
+    secrets = {
+        name: text for name, text in saved_secrets.items() if name not in (KEY, PREVIOUS_KEYS)
+    }
+    previous_keys = [saved_key for saved_key in _saved_keys(saved_secrets) if saved_key != key]
     if key is not None:
         secrets[KEY] = key
     if previous_keys and (key is not None or _may_need_previous_key(work.view)):
         secrets[PREVIOUS_KEYS] = " ".join(previous_keys)
-    if secrets != present:
+    if secrets != saved_secrets:
         store.write_secrets(secrets)
     return key
 
@@ -152,12 +154,14 @@ def states(view: ClusterView) -> dict[str, str]:
 
 
 def _saved_keys(secrets: dict[str, str]) -> list[str]:
-    current = [secrets[KEY]] if KEY in secrets else []
-    return current + [key for key in secrets.get(PREVIOUS_KEYS, "").split() if key not in current]
+    current_keys = [secrets[KEY]] if KEY in secrets else []
+    return current_keys + [
+        key for key in secrets.get(PREVIOUS_KEYS, "").split() if key not in current_keys
+    ]
 
 
 def _may_need_previous_key(view: ClusterView) -> bool:
-    """Return whether a node is locked or a manager does not work."""
+    """Return whether a node is locked or a manager is not active."""
     managers = {node.name for node in view.managers}
     return any(
         state == "locked" or (name in managers and state != "active")
@@ -170,7 +174,7 @@ def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Findi
     try:
         info = engine_request(view, node, "/info", "ask its Docker Engine")
     except NoAnswer:
-        return  # The manager gets the change when it works again.
+        return  # The manager receives the change when it is back up.
     if not (info.get("Swarm") or {}).get("ControlAvailable"):
         return
     file = f"{info['DockerRootDir']}/{DIRECTORY}/{KEY_FILE}"
@@ -190,14 +194,14 @@ _QUORUM_HINT = "run `provision status` to see whether enough managers are up for
 
 
 def unlock(work: Operation) -> Sequence[Node]:
-    """Unlock all locked nodes, wait until the managers work again, and return the unlocked nodes.
+    """Unlock all locked nodes, wait until the managers rejoin, and return the unlocked nodes.
 
-    Unlocking may restore the quorum, and then there is a new leader. This function also waits until
-    all nodes have reported to the leader and it has a connection to all managers.
+    Unlocking may restore the quorum and cause a leader election. This function therefore also waits
+    until all nodes have reported to the leader, and the leader can reach all managers.
 
     Raises:
         UsageError: no key is saved.
-        MachineError: the key is wrong, or a manager does not work again in time.
+        MachineError: the key is wrong, or a manager does not rejoin in time.
     """
     view = work.view
     state_of = states(view)
@@ -215,7 +219,7 @@ def unlock(work: Operation) -> Sequence[Node]:
         check = Check("", "", lambda view: _missing_nodes(view, awaited))
         if missing := check.settle(view, REJOIN_TIMEOUT):
             raise MachineError(
-                f"some nodes do not work in the swarm again after {REJOIN_TIMEOUT:g} s: "
+                f"some nodes have not rejoined the swarm after {REJOIN_TIMEOUT:g} s: "
                 f"{'; '.join(map(str, missing))}",
                 hint=_QUORUM_HINT,
             )
@@ -242,17 +246,17 @@ def _unlock(view: ClusterView, node: Node, saved_keys: Sequence[str]) -> list[Fi
 
 
 def _missing_nodes(view: ClusterView, awaited: Sequence[Node]) -> Iterator[Finding]:
-    """Yield a finding for each node that does not work in the swarm."""
+    """Yield a finding for each node that has not rejoined the swarm."""
     identities = set()  # Names are not unique, because a lost node may have had the same name.
 
-    def unready(node: Node) -> Iterator[Finding]:
+    def check_state(node: Node) -> Iterator[Finding]:
         swarm = swarm_of(view, node)
         identities.add(swarm.get("NodeID"))
         if swarm.get("LocalNodeState") != "active" or swarm.get("Error"):
             problem = f"is in the swarm state '{swarm.get('LocalNodeState')}'"
             yield Finding(node.name, problem, swarm.get("Error") or "")
 
-    if findings := view.for_each(awaited, unready):
+    if findings := view.for_each(awaited, check_state):
         yield from findings
         return
     for member in members(view, answering_manager(view)):

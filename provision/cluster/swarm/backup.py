@@ -1,6 +1,6 @@
 """`provision swarm backup`: save the swarm's state to a file.
 
-The file is a tar.gz that can be restored without provision, too. It contains ``backup.json`` and
+The file is a tar.gz that can also be restored without provision. It contains ``backup.json`` and
 Docker's directory ``swarm``.
 
 https://docs.docker.com/engine/swarm/admin_guide/#back-up-the-swarm
@@ -177,7 +177,7 @@ _METADATA_FILE = "backup.json"
 _CERTIFICATE = f"{DIRECTORY}/{CERTIFICATE}"
 _KEY = f"{DIRECTORY}/{KEY_FILE}"
 _REQUIRED_FILES = (_CERTIFICATE, _KEY, "swarm/certificates/swarm-root-ca.crt")
-_LOG = "swarm/raft/wal-v3-encrypted/"
+_RAFT_LOG_FOLDER = "swarm/raft/wal-v3-encrypted/"
 
 
 @dataclass(frozen=True, slots=True)
@@ -240,7 +240,7 @@ def pack(state: IO[bytes], about: About, target: IO[bytes]) -> None:
             entry.size, entry.mode = len(description), 0o600
             archive.addfile(entry, io.BytesIO(description))
             for member in source:
-                _require_state(member)
+                _require_state_path(member)
                 archive.addfile(member, source.extractfile(member) if member.isreg() else None)
     except (tarfile.TarError, OSError, EOFError, zlib.error) as error:
         raise MachineError(f"the archive from the node is damaged: {error}") from error
@@ -278,8 +278,8 @@ def describe(archive: bytes) -> About:
             "to restore a backup that was created manually",
         )
     missing = [name for name in _REQUIRED_FILES if name not in contents]
-    if not any(name.startswith(_LOG) and name.endswith(".wal") for name in names):
-        missing.append(f"{_LOG}*.wal")
+    if not any(name.startswith(_RAFT_LOG_FOLDER) and name.endswith(".wal") for name in names):
+        missing.append(f"{_RAFT_LOG_FOLDER}*.wal")
     if missing:
         raise MachineError(f"the backup is incomplete: it lacks {', '.join(missing)}")
     about = _parse_metadata(contents[_METADATA_FILE])
@@ -311,20 +311,20 @@ def _parse_metadata(text: bytes) -> About:
 @contextmanager
 def _open_verified(file: IO[bytes]) -> Iterator[tarfile.TarFile]:
     """Open a tar.gz for sequential reading, and verify its checksum at the end."""
-    with gzip.GzipFile(fileobj=file) as plain:
-        with tarfile.open(fileobj=plain, mode="r|") as tar:
+    with gzip.GzipFile(fileobj=file) as stream:
+        with tarfile.open(fileobj=stream, mode="r|") as tar:
             yield tar
-        while plain.read(1 << 20):  # The checksum is at the end.
+        while stream.read(1 << 20):  # The checksum is at the end.
             pass
 
 
-def _require_state(member: tarfile.TarInfo) -> None:
-    """Refuse paths outside of the swarm's directory, which a compromised manager could add."""
+def _require_state_path(member: tarfile.TarInfo) -> None:
+    """Refuse paths outside the swarm's directory, which a compromised manager could add."""
     parts = member.name.rstrip("/").split("/")
     if parts[0] != DIRECTORY or ".." in parts or not (member.isreg() or member.isdir()):
         raise MachineError(
             f"the archive contains '{member.name}', which does not belong to the swarm's state",
-            hint="check the manager from which it comes, because the node may be compromised",
+            hint="check the manager that created the archive, because it may be compromised",
         )
 
 
@@ -337,7 +337,7 @@ def _read_archive(archive: bytes) -> tuple[list[str], dict[str, bytes]]:
             for member in tar:
                 names.append(member.name)
                 if member.name != _METADATA_FILE:
-                    _require_state(member)
+                    _require_state_path(member)
                 if not member.isreg():
                     continue
                 file = tar.extractfile(member)

@@ -19,7 +19,7 @@ ROLES = ("worker", "manager")
 
 @dataclass(frozen=True, slots=True)
 class JoinTokens:
-    """The data with which a node can join the swarm. The repr does not contain the tokens.
+    """The address and tokens that a node needs to join the swarm. The repr omits the tokens.
 
     Parameters:
         address: the ``host:port`` of a manager.
@@ -59,7 +59,7 @@ def mask(token: str) -> str:
 ROTATION_TIMEOUT = 300.0
 """Seconds to wait for all nodes to get a certificate from the new authority."""
 
-_ISSUER = ("CertIssuerPublicKey", "CertIssuerSubject")
+_ISSUER_KEYS = ("CertIssuerPublicKey", "CertIssuerSubject")
 
 
 def rotate_authority(work: SwarmOperation) -> None:
@@ -74,7 +74,7 @@ def rotate_authority(work: SwarmOperation) -> None:
         MachineError: a node is not ready, or the rotation takes too long.
     """
     manager = answering_manager(work.view)
-    settings = _swarm(work.view, manager)
+    settings = _swarm_settings(work.view, manager)
     if settings.get("RootRotationInProgress"):
         work.progress("continuing the interrupted rotation of the CA")
     else:
@@ -88,10 +88,10 @@ def rotate_authority(work: SwarmOperation) -> None:
 
 
 def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
-    deadline, reported = time.monotonic() + ROTATION_TIMEOUT, 0
+    deadline, reported_count = time.monotonic() + ROTATION_TIMEOUT, 0
     while True:
         try:
-            settings = _swarm(work.view, manager)
+            settings = _swarm_settings(work.view, manager)
             rows = engine_request(work.view, manager, "/nodes", "list the swarm's nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if time.monotonic() > deadline:
@@ -99,9 +99,9 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
             time.sleep(0.5)
             continue
         missing = [r["Description"]["Hostname"] for r in rows if not _has_certificate(r, settings)]
-        if len(rows) - len(missing) > reported:
-            reported = len(rows) - len(missing)
-            work.progress(f"{reported} of {len(rows)} nodes have a certificate of the new CA")
+        if len(rows) - len(missing) > reported_count:
+            reported_count = len(rows) - len(missing)
+            work.progress(f"{reported_count} of {len(rows)} nodes have a certificate of the new CA")
         in_progress = settings.get("RootRotationInProgress")
         if not missing and not in_progress and all(_trusts_ca(row, settings) for row in rows):
             return
@@ -118,7 +118,7 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
 def _has_certificate(row: dict[str, Any], settings: dict[str, Any]) -> bool:
     """Return whether a node has a certificate from the swarm's current CA."""
     certificate = row["Description"].get("TLSInfo") or {}
-    return all(certificate.get(key) == settings["TLSInfo"].get(key) for key in _ISSUER)
+    return all(certificate.get(key) == settings["TLSInfo"].get(key) for key in _ISSUER_KEYS)
 
 
 def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
@@ -127,5 +127,5 @@ def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
     return bool(certificate.get("TrustRoot") == settings["TLSInfo"].get("TrustRoot"))
 
 
-def _swarm(view: ClusterView, manager: Node) -> dict[str, Any]:
+def _swarm_settings(view: ClusterView, manager: Node) -> dict[str, Any]:
     return dict(engine_request(view, manager, "/swarm", "read the swarm's settings"))

@@ -74,7 +74,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAI
 
 
 def demote(work: Operation, manager: Node, entry: Member) -> None:
-    """Make a manager a worker, and wait until it is not a member of the raft group anymore."""
+    """Make a manager a worker, and wait until it has left the raft group."""
     if entry.role == "manager" or entry.manager:
         args = {"hostname": entry.id, "role": "worker"}
         _retry(lambda: work.module(manager, "docker_node", args))

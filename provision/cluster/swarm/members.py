@@ -14,7 +14,7 @@ from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
-"""States of tasks that do not run anymore:
+"""The states of tasks that are no longer running:
 https://docs.docker.com/engine/swarm/how-swarm-mode-works/swarm-task-states/"""
 
 _UNAVAILABLE_REASONS = {
@@ -122,7 +122,7 @@ def tasks(view: ClusterView, manager: Node, **filters: str) -> list[dict[str, An
 
 
 def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
-    """Return the tasks that run or are about to run."""
+    """Return the tasks that are running or about to run."""
     return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
 
 

@@ -37,9 +37,9 @@ def set_availability(
     cluster.shape = cluster.shape.with_availability(node.name, availability)
     cluster.save()
     moving = _services(work.view, manager, identity) if availability == "drain" else {}
-    _set(work, manager, node, identity, availability)
+    _apply_availability(work, manager, node, identity, availability)
     if availability == "drain" and wait is not None:
-        _wait(work, manager, node, identity, moving, wait)
+        _wait_for_moves(work, manager, node, identity, moving, wait)
 
 
 def drain(
@@ -56,11 +56,13 @@ def drain(
         MachineError: the tasks do not run on other nodes in time. The node stays drained.
     """
     moving = _services(work.view, manager, identity)
-    _set(work, manager, node, identity, "drain")
-    _wait(work, manager, node, identity, moving, wait)
+    _apply_availability(work, manager, node, identity, "drain")
+    _wait_for_moves(work, manager, node, identity, moving, wait)
 
 
-def _set(work: Operation, manager: Node, node: Node, identity: str, availability: str) -> None:
+def _apply_availability(
+    work: Operation, manager: Node, node: Node, identity: str, availability: str
+) -> None:
     args = {"hostname": identity, "availability": availability}
     changed = work.module(manager, "docker_node", args)["changed"]
     state = {"drain": "drained", "pause": "paused", "active": "active"}[availability]
@@ -72,7 +74,7 @@ def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]
 
     The number is 0 for global services and jobs, whose tasks do not move.
     """
-    specs = _specs(view, manager)
+    specs = _service_specs(view, manager)
     replicas = {}
     for service in {task["ServiceID"] for task in active(tasks(view, manager, node=identity))}:
         if service not in specs:  # The service was removed, so its tasks will end.
@@ -82,13 +84,13 @@ def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]
     return replicas
 
 
-def _specs(view: ClusterView, manager: Node) -> dict[str, Any]:
-    """Return the swarm's services by ID."""
+def _service_specs(view: ClusterView, manager: Node) -> dict[str, Any]:
+    """Return the specs of the swarm's services by ID."""
     services = engine_request(view, manager, "/services", "list the swarm's services")
     return {service["ID"]: service["Spec"] for service in services}
 
 
-def _wait(
+def _wait_for_moves(
     work: Operation,
     manager: Node,
     node: Node,
@@ -116,8 +118,8 @@ def _pending_moves(
     """Return the reasons why a node's tasks have not finished moving."""
     try:
         remaining = active(tasks(view, manager, node=identity))
-        reasons = [f"{len(remaining)} tasks have not ended on it"] if remaining else []
-        specs = _specs(view, manager) if moving else {}
+        reasons = [f"{quantity(len(remaining), 'task')} still on the node"] if remaining else []
+        specs = _service_specs(view, manager) if moving else {}
         for service, replicas in moving.items():
             if service not in specs:  # The service was removed in the meantime.
                 continue
@@ -141,8 +143,8 @@ def _pending_moves(
 
 def _latest_error(service_tasks: Sequence[Mapping[str, Any]]) -> str:
     """Return the latest error of a service's tasks in parentheses, or ""."""
-    latest = sorted(service_tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
-    errors = [task["Status"].get("Err") for task in latest if task["Status"].get("Err")]
+    newest_first = sorted(service_tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
+    errors = [task["Status"].get("Err") for task in newest_first if task["Status"].get("Err")]
     return f" ({errors[0]})" if errors else ""
 
 
@@ -161,9 +163,9 @@ def change_labels(
     manager = answering_manager(work.view)
     identity = member(work.view, manager, node.name).id
     cluster = work.cluster
-    present = cluster.shape.labels.get(node.name, {})
-    remaining = {key: text for key, text in present.items() if key not in removed}
-    cluster.shape = cluster.shape.with_labels(node.name, {**remaining, **new})
+    present_labels = cluster.shape.labels.get(node.name, {})
+    kept_labels = {key: text for key, text in present_labels.items() if key not in removed}
+    cluster.shape = cluster.shape.with_labels(node.name, {**kept_labels, **new})
     cluster.save()
     args = {"hostname": identity, "labels": dict(new), "labels_to_remove": list(removed)}
     labels = work.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}

@@ -19,7 +19,7 @@ CONFIG_CHECK_TASK = "docker : Compare the running Docker with its configuration"
 """The task that reports a change on nodes whose Engine runs with an old configuration."""
 
 RESTART_HANDLER = "docker : Restart Docker"
-"""The handler that the task notifies."""
+"""The handler that CONFIG_CHECK_TASK notifies."""
 
 
 def restart_outdated(
@@ -31,7 +31,7 @@ def restart_outdated(
     a healthy swarm, no node is drained.
 
     Parameters:
-        names: the nodes with such an Engine.
+        names: the nodes whose Engines need a restart.
         wait: seconds to wait until the tasks of a node run on other nodes.
 
     Raises:
@@ -52,7 +52,7 @@ def restart_outdated(
 
 
 def _healthy_members(work: SwarmOperation) -> dict[str, Member]:
-    """Return the swarm's nodes by name, or nothing if a node is not ready or no swarm exists."""
+    """Return the swarm's nodes by name. The result is empty without a healthy swarm."""
     try:
         if not swarm_exists(work.view):
             return {}
@@ -139,9 +139,9 @@ def _can_tasks_move(work: SwarmOperation, manager: Node, member: Member) -> bool
 
 
 def _wait_until_ready(work: SwarmOperation, node: Node, entry: Member) -> None:
-    """Wait until a node works in the swarm again, and the swarm accepts changes."""
+    """Wait until a node has rejoined the swarm, and the swarm accepts changes."""
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while problem := _problem(work, node, entry):
+    while problem := _rejoin_problem(work, node, entry):
         unlock(work)
         if time.monotonic() > deadline:
             raise MachineError(
@@ -154,14 +154,14 @@ def _wait_until_ready(work: SwarmOperation, node: Node, entry: Member) -> None:
         raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 
-def _problem(work: SwarmOperation, node: Node, previous: Member) -> str:
-    """Return the reason why a node does not work in the swarm as before, or ""."""
+def _rejoin_problem(work: SwarmOperation, node: Node, previous: Member) -> str:
+    """Return why a node has not rejoined the swarm yet, or "" if it has."""
     try:
         current = member_of_node(work, node)
     except NoAnswer as error:
         return f"no manager answers: {error.finding.reason}"
     if current.id != previous.id:
-        return f"the node has another ID in the swarm: {current.id} instead of {previous.id}"
+        return f"the node has a different ID in the swarm: {current.id} instead of {previous.id}"
     if current.state != "ready":
         return f"the node's state in the swarm is '{current.state}'"
     if previous.manager and current.reachability != "reachable":

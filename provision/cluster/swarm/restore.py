@@ -1,4 +1,4 @@
-"""`provision swarm restore`: create a swarm from a backup, on nodes that are in no swarm.
+"""`provision swarm restore`: create a swarm from a backup, on nodes that are not in a swarm.
 
 https://docs.docker.com/engine/swarm/admin_guide/#restore-from-a-backup
 """
@@ -94,7 +94,7 @@ def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
     """
     node, about = plan.node, plan.about
     if not plan.is_copied:
-        work.cluster.store.write_file(_marker(work), _digest(content))
+        work.cluster.store.write_file(_marker_file(work), _digest(content))
         copy_to(work, node, content)
         work.progress(f"{node.name}: copied the swarm's state")
     if not has_leader(work, node):
@@ -107,17 +107,17 @@ def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
             host=node.name,
         )
     work.progress(f"{node.name}: leads swarm {about.swarm}")
-    present = {about.node, *_present_nodes(work, about.swarm)}
-    if names := remove_members(work, node, lambda member: member.id not in present):
+    present_ids = {about.node, *_present_nodes(work, about.swarm)}
+    if names := remove_members(work, node, lambda member: member.id not in present_ids):
         work.progress(f"removed from the swarm: {', '.join(names)}")
     change_address(work, node)
     work.play("swarm")
     work.settle()
     work.progress(f"all {len(work.view.nodes)} nodes are in swarm {about.swarm}")
-    _marker(work).unlink(missing_ok=True)
+    _marker_file(work).unlink(missing_ok=True)
 
 
-def _marker(work: SwarmOperation) -> Path:
+def _marker_file(work: SwarmOperation) -> Path:
     """Return the file that identifies the current restore, so that the next run can continue."""
     return work.cluster.store.directory / "restoring"
 
@@ -129,7 +129,7 @@ def _digest(content: bytes) -> str:
 def _is_copied(work: SwarmOperation, content: bytes, about: About, node: Node) -> bool:
     """Return whether an interrupted restore has already copied this backup to a node."""
     try:
-        if _marker(work).read_text(encoding="ascii").strip() != _digest(content):
+        if _marker_file(work).read_text(encoding="ascii").strip() != _digest(content):
             return False
     except FileNotFoundError:
         return False
@@ -139,7 +139,7 @@ def _is_copied(work: SwarmOperation, content: bytes, about: About, node: Node) -
 
 def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_copied: bool) -> None:
     """Refuse nodes that are in a swarm, except workers of the swarm in the backup."""
-    refused: list[str] = []
+    refused_nodes: list[str] = []
     for node in work.view.nodes:
         try:
             state = str(swarm_of(work.view, node).get("LocalNodeState") or "inactive")
@@ -152,15 +152,15 @@ def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_cop
             continue
         identity = read_identity(work, node)
         if identity is None:
-            refused.append(f"{node.name} ({state})")
+            refused_nodes.append(f"{node.name} ({state})")
             continue
         is_member = identity.swarm == about.swarm and node.name != manager.name
         if not (is_member and (is_copied or identity.role == "swarm-worker")):
             role = identity.role.removeprefix("swarm-")
-            refused.append(f"{node.name} ({state}, a {role} of swarm {identity.swarm})")
-    if refused:
+            refused_nodes.append(f"{node.name} ({state}, a {role} of swarm {identity.swarm})")
+    if refused_nodes:
         raise UsageError(
-            f"these nodes are in a swarm: {', '.join(refused)}. Nothing was changed",
+            f"these nodes are in a swarm: {', '.join(refused_nodes)}. Nothing was changed",
             hint="run `provision recover swarm` if managers of the swarm remain, because that "
             "loses fewer changes; otherwise run `provision --cluster NAME up` to restore to a new "
             "cluster, or `docker swarm leave --force` on each of these nodes",
@@ -181,7 +181,7 @@ def _present_nodes(work: SwarmOperation, swarm: str) -> set[str]:
 
 PORT = 2377
 
-_SNAPSHOTS = 10_000
+_DEFAULT_SNAPSHOT_INTERVAL = 10_000
 """Docker's default number of raft log entries between two snapshots."""
 
 _DEFAULT_RETAINED_ENTRIES = 500
@@ -219,16 +219,16 @@ def change_address(work: SwarmOperation, node: Node) -> None:
     Raises:
         MachineError: the address did not change.
     """
-    new, old = f"{node.address}:{PORT}", saved_address(work, node)
-    if old == new:
+    new_address, old_address = f"{node.address}:{PORT}", saved_address(work, node)
+    if old_address == new_address:
         return
-    old_host = old.rpartition(":")[0]
+    old_host = old_address.rpartition(":")[0]
     certificates = f"{data_root(work, node)}/{DIRECTORY}/certificates"
-    arguments = [certificates, node.address, octal(join_request(new))]
+    arguments = [certificates, node.address, octal(join_request(new_address))]
     output = work.run(node, f"set -- {shlex.join(arguments)}; {_JOIN_SCRIPT}")
-    if saved_address(work, node) != new:
+    if saved_address(work, node) != new_address:
         raise MachineError(
-            f"the swarm still uses the old address {old}: {' '.join(output.split())}",
+            f"the swarm still uses the old address {old_address}: {' '.join(output.split())}",
             host=node.name,
             hint=f"restore to a node with the address {old_host}",
         )
@@ -256,15 +256,15 @@ def _write_snapshot(work: SwarmOperation, node: Node) -> None:
     all of them. If the new manager has this address itself, it never catches up, and a swarm with
     two managers loses its quorum. This happens with Docker 20.10 and 26.1.
     """
-    previous = _raft_settings(work, node)
-    _set(work, node, {"snapshot_interval": 1, "log_entries_for_slow_followers": 1})
+    previous_settings = _raft_settings(work, node)
+    _set_raft_settings(work, node, {"snapshot_interval": 1, "log_entries_for_slow_followers": 1})
     try:
         for _ in range(2):  # raft checks the interval after it has applied an entry.
             if findings := swarm.write.settle(work.view, 30):
                 raise MachineError("; ".join(map(str, findings)), host=node.name)
             time.sleep(1)
     finally:
-        _set(work, node, previous)
+        _set_raft_settings(work, node, previous_settings)
 
 
 def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
@@ -273,12 +273,12 @@ def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
         or {}
     )
     return {
-        "snapshot_interval": int(raft.get("SnapshotInterval") or _SNAPSHOTS),
+        "snapshot_interval": int(raft.get("SnapshotInterval") or _DEFAULT_SNAPSHOT_INTERVAL),
         "log_entries_for_slow_followers": int(
             raft.get("LogEntriesForSlowFollowers") or _DEFAULT_RETAINED_ENTRIES
         ),
     }
 
 
-def _set(work: SwarmOperation, node: Node, settings: Mapping[str, int]) -> None:
+def _set_raft_settings(work: SwarmOperation, node: Node, settings: Mapping[str, int]) -> None:
     work.module(node, "docker_swarm", {"state": "present", **settings})

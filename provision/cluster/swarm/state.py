@@ -31,7 +31,7 @@ KEY_FILE = "certificates/swarm-node.key"
 """The node's private key, in the swarm's directory."""
 
 ENCRYPTED_KEY_MARKER = "ENCRYPTED PRIVATE KEY"
-"""Text in the key file if autolock is on."""
+"""Text that the key file contains if autolock is on."""
 
 MANAGER_ROLE = "swarm-manager"
 

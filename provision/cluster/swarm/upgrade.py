@@ -24,7 +24,7 @@ from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
 
 UPGRADE_LABEL = "provision.upgrade"
-"""The label of a node during its upgrade."""
+"""The label that marks a node during its upgrade."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,9 +58,9 @@ def plan(work: SwarmOperation) -> list[Step]:
         MachineError: the packages of a node cannot be read.
     """
     entries = {member.name: member for member in members(work.view, answering_manager(work.view))}
-    if absent := [node.name for node in work.view.nodes if node.name not in entries]:
+    if missing_nodes := [node.name for node in work.view.nodes if node.name not in entries]:
         raise UsageError(
-            f"these nodes are not in the swarm: {', '.join(absent)}",
+            f"these nodes are not in the swarm: {', '.join(missing_nodes)}",
             hint="run `provision bootstrap swarm` to let them join",
         )
 
@@ -147,21 +147,21 @@ def _save_backup(work: SwarmOperation, node: Node) -> None:
 
 @contextmanager
 def _explain_errors(step: Step, next_steps: Sequence[Step]) -> Iterator[None]:
-    """Add the progress and the next command to errors."""
+    """Add to errors where the upgrade stopped and how to continue it."""
     name = step.node.name
     next_nodes = ", ".join(next_step.node.name for next_step in next_steps)
-    retry = f"run `provision swarm upgrade` to continue with {name}, which may be drained"
+    retry_hint = f"run `provision swarm upgrade` to continue with {name}, which may be drained"
     if next_nodes:
-        retry += f"; not upgraded yet: {next_nodes}"
+        retry_hint += f"; not upgraded yet: {next_nodes}"
     try:
         yield
     except ProvisionError as error:
         error.message = f"the upgrade stopped at {name}: {error.message}"
-        error.hint = "; ".join(filter(None, (error.hint, retry)))
+        error.hint = "; ".join(filter(None, (error.hint, retry_hint)))
         raise
     except NoAnswer as error:
         message = f"the upgrade stopped at {name}: {error}"
-        raise MachineError(message, hint=retry) from error
+        raise MachineError(message, hint=retry_hint) from error
 
 
 ENGINE_PACKAGES = ("docker.io", "docker-ce")

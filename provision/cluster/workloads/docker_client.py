@@ -29,7 +29,7 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     manager = ClusterMachine(cluster, name)
     client = shutil.which("docker")
     if client and not engine.host.startswith("ssh://"):
-        return _run_here([client, *arguments], manager)
+        return _run_local_client([client, *arguments], manager)
     command = ["docker", *arguments]
     if manager.endpoint.user != "root":
         command = ["sudo", "-n", *command]
@@ -39,7 +39,7 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     return shell(manager, options, [shlex.join(command)])
 
 
-def _run_here(command: Sequence[str], manager: ClusterMachine) -> int:
+def _run_local_client(command: Sequence[str], manager: ClusterMachine) -> int:
     environment = {
         **os.environ,
         **shell_env.variables(manager),

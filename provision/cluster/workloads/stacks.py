@@ -138,37 +138,41 @@ def require_open_ports(
     while ports:
         open_ports = _open_ports(view, sorted({str(port) for port, _ in ports}))
         for (port, mode), service in list(ports.items()):
-            closed = [node for node, accepting in open_ports.items() if str(port) not in accepting]
-            if not closed or (mode == "host" and len(closed) < len(open_ports)):
+            closed_nodes = [
+                node for node, node_ports in open_ports.items() if str(port) not in node_ports
+            ]
+            if not closed_nodes or (mode == "host" and len(closed_nodes) < len(open_ports)):
                 del ports[port, mode]
             elif time.monotonic() >= deadline:
-                logs = f"run `provision docker service logs {service}` to see the program's output"
+                logs_hint = (
+                    f"run `provision docker service logs {service}` to see the program's output"
+                )
                 raise TaskFailed(
                     f"the tasks of service {service} run, but its port {port} does not accept "
-                    f"connections on {', '.join(sorted(closed))}",
-                    hint=f"{logs}; {_INGRESS}" if mode == "ingress" else logs,
+                    f"connections on {', '.join(sorted(closed_nodes))}",
+                    hint=f"{logs_hint}; {_INGRESS_HINT}" if mode == "ingress" else logs_hint,
                 )
         time.sleep(0.5 if ports else 0)
 
 
-_INGRESS = (
+_INGRESS_HINT = (
     "if it listens on that port, publish the port with `mode: host`, because the kernel of the "
     "nodes may lack IPVS (see `provision doctor`)"
 )
 
 
 def _open_ports(view: ClusterView, ports: Sequence[str]) -> dict[str, list[str]]:
-    """Return the ports that accept connections, by the name of each node that responds."""
-    accepting: dict[str, list[str]] = {}
+    """Map each node that responds to the ports on which it accepts connections."""
+    ports_by_node: dict[str, list[str]] = {}
 
     def connect(node: Node) -> Iterator[Finding]:
         result = view.run(node, "sh", "-c", _PORT_CHECK_SCRIPT, node.address, *ports)
         if result.rc == 0:
-            accepting[node.name] = result.stdout.split()
+            ports_by_node[node.name] = result.stdout.split()
         return iter(())
 
     view.for_each(view.nodes, connect)
-    return accepting
+    return ports_by_node
 
 
 def _label(stack: str) -> str:

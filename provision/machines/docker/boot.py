@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 BOOT_TIMEOUT = 120
 _SSH_TIMEOUT = 15
 
-# One command instead of many: waits for systemd, authorizes the cluster's key, prints host keys.
+# A single command authorizes the cluster's key, waits for systemd and prints the host keys.
 _WATCH_BOOT = r"""
 if [ -n "$KEY" ]; then
     mkdir -p -m 0700 /root/.ssh
@@ -107,9 +107,9 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
         address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT
     )
     if problem is not None:
-        failed = f"; failed units: {', '.join(boot.failed)}" if boot.failed else ""
+        failed_units = f"; failed units: {', '.join(boot.failed)}" if boot.failed else ""
         raise MachineError(
-            f"{name} booted, but sshd does not answer on {address}:{port}: {problem}{failed}",
+            f"{name} booted, but sshd does not answer on {address}:{port}: {problem}{failed_units}",
             host=name,
             hint=f"run `provision machine restart {name}`, then the same command again; "
             f"last log lines:\n{_last_lines(engine, name)}",
@@ -127,9 +127,9 @@ def execute(
     """
     api = engine.client.api
     with docker_errors(f"run a command in {name}", name):
-        started = api.exec_create(name, list(command), environment=environment, stderr=True)
-        stdout, stderr = api.exec_start(started["Id"], demux=True)
-        code = api.exec_inspect(started["Id"])["ExitCode"]
+        execution = api.exec_create(name, list(command), environment=environment, stderr=True)
+        stdout, stderr = api.exec_start(execution["Id"], demux=True)
+        code = api.exec_inspect(execution["Id"])["ExitCode"]
     if code:
         detail = (stderr or stdout or b"").decode(errors="replace").strip()
         raise MachineError(f"a command in {name} failed with exit code {code}: {detail}", host=name)

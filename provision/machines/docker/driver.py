@@ -42,11 +42,11 @@ OPTIONS: Mapping[str, Sequence[str]] = {
 }
 """Maps each option to its valid values; empty if any value is allowed."""
 
-# Seconds that systemd has to stop its services before the container is killed.
+# Seconds to wait for systemd to stop its services before the container is killed.
 _STOP_TIMEOUT = 60
 
 REQUEST_TIMEOUT = 30.0
-"""Seconds that the Engine has to complete or cancel the request of a command that was killed."""
+"""Seconds to wait for the Engine to complete or cancel a request from a killed command."""
 
 T = TypeVar("T")
 
@@ -253,18 +253,18 @@ class DockerDriver:
     def _resume(self, container: Container, network: Network, address: str) -> None:
         """Start an existing container and connect it to the cluster's current network."""
         name = str(container.name)
-        attached = container.attrs["NetworkSettings"]["Networks"].get(network.name)
-        configured = ((attached or {}).get("IPAMConfig") or {}).get("IPv4Address")
+        attachment = container.attrs["NetworkSettings"]["Networks"].get(network.name)
+        configured_address = ((attachment or {}).get("IPAMConfig") or {}).get("IPv4Address")
         with docker_errors(f"start {name}", name):
             if container.status == "paused":
                 container.unpause()
             # The network may have been recreated, or the container reconnected manually.
             if (
-                not attached
-                or configured != address
-                or attached["NetworkID"] not in ("", network.id)
+                not attachment
+                or configured_address != address
+                or attachment["NetworkID"] not in ("", network.id)
             ):
-                if attached:
+                if attachment:
                     self._engine.client.api.disconnect_container_from_network(
                         str(container.id), str(network.name), force=True
                     )
@@ -297,7 +297,7 @@ class DockerDriver:
         )
 
     def _remote_host(self, image: str) -> EngineHost:
-        """Return the Engine's host, which is not this machine. It is examined only once."""
+        """Return the properties of a remote Engine's host, which is examined only once."""
         with self._host_lock:
             if self._host is None:
                 self._host = EngineHost.remote(self._engine, image)
@@ -370,8 +370,8 @@ def _address(network: Network, container: Container) -> str:
 
 def _machine(container: Container) -> Machine:
     state, detail = _STATES.get(container.status, (MachineState.BROKEN, container.status))
-    limits, current = container.attrs["HostConfig"], container.attrs["State"]
-    if state is MachineState.STOPPED and current.get("OOMKilled"):
+    limits, container_state = container.attrs["HostConfig"], container.attrs["State"]
+    if state is MachineState.STOPPED and container_state.get("OOMKilled"):
         detail = "killed: out of memory"
     return Machine(
         name=container.labels.get(MACHINE, str(container.name)),

@@ -58,8 +58,8 @@ class EngineAddress:
         It comes from DOCKER_HOST, DOCKER_CONTEXT or `docker context use`.
 
         Parameters:
-            nodes: whether the result can be the address of a node. By default such an address is
-                ignored: after ``eval "$(provision env NODE)"``, no nodes are created on that node.
+            nodes: allow the address of a node. By default, such an address is ignored, so that no
+                nodes are created inside a node after ``eval "$(provision env NODE)"``.
         """
         in_shell_of_node = "DOCKER_MACHINE_NAME" in os.environ and not nodes
         environment = {} if in_shell_of_node else os.environ
@@ -104,7 +104,7 @@ class Engine:
 
     @cached_property
     def address(self) -> EngineAddress:
-        """The address of the Engine.
+        """Return the address of the Engine.
 
         Raises:
             UsageError: the context in DOCKER_CONTEXT does not exist.
@@ -115,12 +115,12 @@ class Engine:
 
     @property
     def url(self) -> str:
-        """The address in the format of DOCKER_HOST."""
+        """Return the address in the format of DOCKER_HOST."""
         return self.address.url
 
     @cached_property
     def host(self) -> str:
-        """The address at which this machine reaches ports that the Engine publishes.
+        """Return the address at which this machine reaches ports that the Engine publishes.
 
         Docker Desktop and similar products publish them on this machine's loopback interface.
         """
@@ -132,23 +132,23 @@ class Engine:
         settings = subprocess.run(
             ["ssh", "-G", "--", parts.hostname], capture_output=True, text=True, check=False
         ).stdout
-        resolved = re.search(r"^hostname (\S+)$", settings, re.MULTILINE)
-        return resolved[1] if resolved else parts.hostname
+        match = re.search(r"^hostname (\S+)$", settings, re.MULTILINE)
+        return match[1] if match else parts.hostname
 
     @property
     def client(self) -> DockerClient:
-        """The client of the current thread.
+        """Return the client of the current thread.
 
         Raises:
             MachineError: the Engine does not answer.
         """
-        existing: DockerClient | None = getattr(self._local, "client", None)
-        if existing is None:
-            problem, existing = self._connect()
-            if existing is None:
+        client: DockerClient | None = getattr(self._local, "client", None)
+        if client is None:
+            problem, client = self._connect()
+            if client is None:
                 raise unusable_engine_error(str(problem))
-            self._local.client = existing
-        return existing
+            self._local.client = client
+        return client
 
     def problem(self) -> str | None:
         """Return why the Engine cannot be used and how to fix it, or None if it can be used."""
@@ -160,7 +160,7 @@ class Engine:
 
     @cached_property
     def info(self) -> dict[str, Any]:
-        """The cached response of ``GET /info``: memory, CPUs, storage driver, cgroups, ..."""
+        """Return the cached response of ``GET /info``, such as memory, CPUs and storage driver."""
         with docker_errors("read the Docker Engine's system information"):
             info: dict[str, Any] = self.client.info()
             return info

@@ -50,21 +50,21 @@ class EngineHost:
             image: a node image that the Engine has.
         """
         try:
-            output = _run(engine, image)
+            output = _run_script(engine, image)
             mask = capabilities.bounding_mask(output)
             return cls(mask, host_limits.reachable(output), modules=True)
         except (MachineError, ValueError):
             return cls(None, (), modules=True)
 
 
-def _run(engine: Engine, image: str) -> str:
+def _run_script(engine: Engine, image: str) -> str:
     api = engine.client.api
     with docker_errors("examine the Engine's host"):
         config = api.create_host_config(pid_mode="host", userns_mode="host", auto_remove=True)
         config["ReadonlyPaths"] = []  # makes /proc/sys writable, for the inotify limit
-        created = api.create_container(
+        container = api.create_container(
             image, entrypoint=["sh", "-c", _SCRIPT], command=[], host_config=config
         )
-        output = api.attach(created["Id"], stream=True, logs=False)
-        api.start(created["Id"])
+        output = api.attach(container["Id"], stream=True, logs=False)
+        api.start(container["Id"])
         return b"".join(output).decode(errors="replace")

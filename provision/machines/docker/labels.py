@@ -1,4 +1,4 @@
-"""Docker labels that identify what provision created. It leaves unlabeled objects alone."""
+"""Docker labels that identify the objects that provision created. Other objects are left alone."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def require_owner(
         kind: ``container``, ``volume`` or ``network``, for the error message.
 
     Raises:
-        UsageError: it belongs to another cluster, or to a cluster in another workspace.
+        UsageError: the object belongs to another cluster, workspace or program.
     """
     labels = labels or {}
     owner = labels.get(CLUSTER)
@@ -59,7 +59,7 @@ def _require_workspace(labels: Mapping[str, str], cluster: ClusterSpec) -> None:
     if not cluster.identity or labels.get(IDENTITY) == cluster.identity:
         return
     home = labels.get(WORKSPACE)
-    # The same workspace with another ID: its state was deleted, but the machines still exist.
+    # A different ID in the same workspace means that the state was deleted, but not the machines.
     if home == str(cluster.workspace):
         return
     where = f"another workspace: {home}" if home else "another workspace"

@@ -38,9 +38,9 @@ def find(engine: Engine, cluster: ClusterSpec) -> Network | None:
 def subnet_of(network: Network) -> ipaddress.IPv4Network:
     """Return the IPv4 subnet of a cluster's network."""
     for config in network.attrs["IPAM"]["Config"] or ():
-        parsed = ipaddress.ip_network(config["Subnet"])
-        if isinstance(parsed, ipaddress.IPv4Network):
-            return parsed
+        subnet = ipaddress.ip_network(config["Subnet"])
+        if isinstance(subnet, ipaddress.IPv4Network):
+            return subnet
     raise MachineError(
         f"network {network.name} has no IPv4 subnet",
         hint="run `provision down`, then `provision up`, to create the cluster again",
@@ -51,12 +51,12 @@ def check(engine: Engine, cluster: ClusterSpec, highest_index: int) -> None:
     """Check the requested subnet without changing anything.
 
     Raises:
-        UsageError: it is invalid, too small, or overlaps with another network.
+        UsageError: the subnet is invalid, too small, or overlaps with another network.
     """
     requested = subnets.parse(cluster.subnet) if cluster.subnet else None
-    existing = find(engine, cluster)
-    if existing is not None:
-        subnet = subnet_of(existing)
+    network = find(engine, cluster)
+    if network is not None:
+        subnet = subnet_of(network)
         if requested is not None and requested != subnet:
             raise UsageError(
                 f"the subnet of cluster {cluster.name} is {subnet} and cannot be changed",
@@ -80,18 +80,18 @@ def ensure(engine: Engine, cluster: ClusterSpec, progress: Progress) -> Network:
     Raises:
         MachineError: no subnet is available, or the Engine cannot create the network.
     """
-    existing = find(engine, cluster)
-    if existing is not None:
-        return existing
+    network = find(engine, cluster)
+    if network is not None:
+        return network
     if cluster.subnet:
         return _create(engine, cluster, subnets.parse(cluster.subnet), progress)
-    used = _used_networks(engine)
+    used_subnets = _used_networks(engine)
     for subnet in subnets.candidates(cluster.name):
-        if subnets.collision(subnet, used) is None:
+        if subnets.collision(subnet, used_subnets) is None:
             try:
                 return _create(engine, cluster, subnet, progress)
             except MachineError as error:
-                # Another process has used it in the meantime. Try the next one.
+                # Another process has taken this subnet in the meantime. Try the next one.
                 if "overlap" not in error.message.lower():
                     raise
     raise MachineError(
@@ -129,14 +129,14 @@ def _create(
 
 def _used_networks(engine: Engine) -> dict[ipaddress.IPv4Network, str]:
     """Return the subnets of the Engine's networks and of the host's routes."""
-    used: dict[ipaddress.IPv4Network, str] = {}
+    used_subnets: dict[ipaddress.IPv4Network, str] = {}
     with docker_errors("list networks"):
         networks = engine.client.networks.list()
     for network in networks:
         for config in network.attrs["IPAM"].get("Config") or ():
-            parsed = ipaddress.ip_network(config["Subnet"], strict=False)
-            if isinstance(parsed, ipaddress.IPv4Network):
-                used[parsed] = f"Docker network {network.name}"
+            subnet = ipaddress.ip_network(config["Subnet"], strict=False)
+            if isinstance(subnet, ipaddress.IPv4Network):
+                used_subnets[subnet] = f"Docker network {network.name}"
     for route, user in subnets.host_routes().items():
-        used.setdefault(route, user)
-    return used
+        used_subnets.setdefault(route, user)
+    return used_subnets

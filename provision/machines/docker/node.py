@@ -23,7 +23,7 @@ MIB = 1 << 20
 # Volumes are outside the container's overlay file system, on which overlay2 would fail.
 VOLUMES = {"docker": "/var/lib/docker", "containerd": "/var/lib/containerd"}
 
-# Maps an Engine's ID to whether --privileged works. Tried once per process.
+# Maps an Engine's ID to whether --privileged works, which is tested once per process.
 _privileged_works: dict[str, bool] = {}
 _privileged_lock = threading.Lock()
 
@@ -79,11 +79,11 @@ def start_new(engine: Engine, plan: NodePlan, progress: Progress) -> Container:
         return _start(engine, plan, privileged=True)
     if plan.privileged == "no":
         return _start(engine, plan, privileged=False)
-    identity = str(engine.info.get("ID", engine.url))
+    engine_id = str(engine.info.get("ID", engine.url))
     with _privileged_lock:
-        if identity not in _privileged_works:
+        if engine_id not in _privileged_works:
             if not _can_be_privileged(plan.host):
-                _privileged_works[identity] = False
+                _privileged_works[engine_id] = False
             else:
                 try:
                     container = _start(engine, plan, privileged=True)
@@ -95,11 +95,11 @@ def start_new(engine: Engine, plan: NodePlan, progress: Progress) -> Container:
                         f"cannot be privileged ({error}); using capabilities instead",
                     )
                     container = _start(engine, plan, privileged=False)
-                    _privileged_works[identity] = False
+                    _privileged_works[engine_id] = False
                     return container
-                _privileged_works[identity] = True
+                _privileged_works[engine_id] = True
                 return container
-    return _start(engine, plan, privileged=_privileged_works[identity])
+    return _start(engine, plan, privileged=_privileged_works[engine_id])
 
 
 def _can_be_privileged(host: EngineHost) -> bool:
@@ -111,15 +111,15 @@ def _start(engine: Engine, plan: NodePlan, *, privileged: bool) -> Container:
     """Create and start the container, on unused ports if it publishes ports."""
     if plan.publish_at is None:
         return _start_published(engine, plan, {}, privileged=privileged)
-    refusal = MachineError("cannot publish the node's ports", host=plan.spec.name)
+    last_error = MachineError("cannot publish the node's ports", host=plan.spec.name)
     for bindings in publishing.choices(plan.publish_at, plan.spec.name):
         try:
             return _start_published(engine, plan, bindings, privileged=privileged)
         except MachineError as error:
             if not publishing.is_unusable(error):
                 raise
-            refusal = error
-    raise refusal
+            last_error = error
+    raise last_error
 
 
 def _start_published(
@@ -134,7 +134,7 @@ def _start_published(
         plan.network: api.create_endpoint_config(ipv4_address=plan.address)
     }
     with docker_errors(f"create {name}", name):
-        created = api.create_container(
+        container = api.create_container(
             plan.image,
             name=name,
             hostname=name,
@@ -150,15 +150,15 @@ def _start_published(
             ports=[tuple(port.split("/")) for port in bindings],
             host_config=host_config(engine, plan, bindings, privileged=privileged),
             networking_config=networking,
-            use_config_proxy=False,  # the container's configuration would contain the password
+            use_config_proxy=False,  # keeps the proxy's password out of the configuration
         )
     try:
         with docker_errors(f"start {name}", name):
-            api.start(created["Id"])
-            return engine.client.containers.get(created["Id"])
+            api.start(container["Id"])
+            return engine.client.containers.get(container["Id"])
     except BaseException:
         with docker_errors(f"remove {name}", name):
-            api.remove_container(created["Id"], force=True, v=True)
+            api.remove_container(container["Id"], force=True, v=True)
         raise
 
 
@@ -200,5 +200,5 @@ def host_config(
 
 
 def _capabilities(host: EngineHost) -> list[str]:
-    # If the Engine's own set is unknown, request all that Docker knows: it refuses what it lacks.
+    # If the Engine's capabilities are unknown, request all of them. It refuses those it lacks.
     return capabilities.names(-1 if host.bounding_mask is None else host.bounding_mask)

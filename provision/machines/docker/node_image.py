@@ -135,14 +135,14 @@ class NodeImages:
             return bool(self._engine.client.api.images(name=name))
 
     def _create(self, name: str, release: str, mirror: Mirror | None, progress: Progress) -> None:
-        failed: MachineError | None = None
+        build_error: MachineError | None = None
         if self._source != "mmdebstrap" and self._has_base(release, progress):
             try:
                 self._build(name, release, mirror, progress)
             except MachineError as error:
                 if self._source == "registry":
                     raise
-                failed = error
+                build_error = error
                 progress("", f"node image: {error}; building it with mmdebstrap instead")
             else:
                 return
@@ -156,7 +156,7 @@ class NodeImages:
                 f"cannot build the node image: no registry provides {base_image(release)}, "
                 "and apt on this machine has no Debian mirror",
                 hint="run `docker pull` to get a node image, and select it with --image",
-            ) from failed
+            ) from build_error
         self._build_from_packages(name, release, mirror, progress)
 
     def base_answers(self, release: str) -> bool:
@@ -237,10 +237,10 @@ class NodeImages:
 
     def _import(self, chunks: Iterator[bytes]) -> str:
         with docker_errors("import the node image"):
-            answer = self._engine.client.api.import_image_from_stream(
+            response = self._engine.client.api.import_image_from_stream(
                 chunks, changes=configuration(self._recipe)
             )
-        result = json.loads(answer.strip().splitlines()[-1])
+        result = json.loads(response.strip().splitlines()[-1])
         if "error" in result:
             raise MachineError(f"cannot import the node image: {result['error']}")
         return str(result["status"])

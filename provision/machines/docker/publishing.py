@@ -88,7 +88,8 @@ def published_ports(container: Container) -> dict[int, int]:
     """Return the published port for each port of a container, or an empty dictionary."""
     bindings = container.attrs["HostConfig"].get("PortBindings") or {}
     return {
-        int(port.partition("/")[0]): int(places[0]["HostPort"]) for port, places in bindings.items()
+        int(port.partition("/")[0]): int(host_bindings[0]["HostPort"])
+        for port, host_bindings in bindings.items()
     }
 
 

@@ -9,7 +9,7 @@ from provision.errors import UsageError
 from provision.machines.driver import MachineSpec
 
 MINIMUM_MEMORY = 256
-"""In MiB. systemd, sshd, Docker and Consul need at least this much memory."""
+"""The minimum memory in MiB for systemd, sshd, Docker and Consul."""
 
 _MIB = 1 << 20
 
@@ -24,7 +24,7 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
         info: response of the Engine's ``GET /info``.
 
     Raises:
-        UsageError: it does not; the message contains the available resources.
+        UsageError: the machines do not fit. The message contains the available resources.
     """
     host_memory = int(info["MemTotal"]) // _MIB
     host_cpus = int(info["NCPU"])
@@ -69,7 +69,7 @@ def enforces_disk(info: Mapping[str, Any]) -> bool:
     """Return whether the Engine can limit the size of a container's file system."""
     if info.get("Driver") in _DRIVERS_WITH_QUOTA:
         return True
-    # On XFS this depends on a mount option, which shows only when a container is created.
+    # On XFS this depends on a mount option, which can only be detected by creating a container.
     return info.get("Driver") == "overlay2" and _backing_file_system(info) == "xfs"
 
 

@@ -1,4 +1,4 @@
-"""The volumes with the data of a node's own Docker Engine. They are removed with the node."""
+"""The data volumes of a node's own Docker Engine. They are removed with the node."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def check(engine: Engine, cluster: ClusterSpec, machine: str) -> None:
-    """Check that the names of a machine's volumes are not used by others.
+    """Check that no other cluster or program uses the names of a machine's volumes.
 
     Raises:
         UsageError: a volume with such a name belongs to another cluster or program.

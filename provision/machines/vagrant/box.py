@@ -33,7 +33,7 @@ DEFAULT_DISK = 10
 KERNELS = {"libvirt": "linux-image-cloud-amd64", "virtualbox": "linux-image-amd64"}
 """The smaller cloud kernel lacks the drivers for VirtualBox's disks."""
 
-# A fixed time, so that the same packages produce the same box. Later times are replaced with it.
+# Timestamps are clamped to this time, so that the same packages produce the same box.
 _EPOCH = "1704067200"
 _UUID = "6b0a3c52-4a35-4c3c-9a0e-0d6f1c5c7b10"
 
@@ -73,12 +73,12 @@ def build(box: Box, output: Path, progress: Progress) -> str:
         packages.
 
     Raises:
-        UsageError: this machine lacks something; the hint says how to install it.
-        MachineError: a step failed; the hint contains its last lines.
+        UsageError: a prerequisite is missing or the box is invalid; the hint says what to do.
+        MachineError: a step failed; the hint contains the last lines of its output.
     """
-    mirror = _require(box)
+    mirror = _check_prerequisites(box)
     output.parent.mkdir(parents=True, exist_ok=True)
-    # Next to the output file, because /tmp may be in memory and too small for a disk.
+    # Work next to the output file, because /tmp may be in memory and too small for a disk.
     with tempfile.TemporaryDirectory(dir=output.parent, prefix=".box-") as name:
         work = Path(name)
         progress("", f"box: installing Debian {box.release}, which takes a few minutes")
@@ -106,7 +106,7 @@ def build(box: Box, output: Path, progress: Progress) -> str:
     return root_hash
 
 
-def _require(box: Box) -> Mirror:
+def _check_prerequisites(box: Box) -> Mirror:
     if platform.machine() not in ("x86_64", "AMD64"):
         raise UsageError(
             f"boxes can only be built on x86-64 machines, not on {platform.machine()}",
@@ -119,15 +119,15 @@ def _require(box: Box) -> Mirror:
         )
     if box.disk < 3:
         raise UsageError(f"a disk of {box.disk} GiB is too small", hint="use 3 GiB or more")
-    needed = ["mmdebstrap", "mke2fs"]
-    needed.append("qemu-img" if box.provider == "libvirt" else "VBoxManage")
+    tools = ["mmdebstrap", "mke2fs"]
+    tools.append("qemu-img" if box.provider == "libvirt" else "VBoxManage")
     if os.geteuid() != 0:
-        needed.append("fakeroot")
-    missing = [tool for tool in needed if shutil.which(tool, path=_path()) is None]
-    if missing:
+        tools.append("fakeroot")
+    missing_tools = [tool for tool in tools if shutil.which(tool, path=_path()) is None]
+    if missing_tools:
         raise UsageError(
-            f"building a {box.provider} box needs {', '.join(missing)}",
-            hint="install " + ", ".join(_TOOLS.get(tool, tool) for tool in missing),
+            f"building a {box.provider} box needs {', '.join(missing_tools)}",
+            hint="install " + ", ".join(_TOOLS.get(tool, tool) for tool in missing_tools),
         )
     mirror = host_mirror(box.release)
     if mirror is None:
@@ -209,7 +209,7 @@ def _run(command: list[str]) -> None:
     """Run one step of the build.
 
     Raises:
-        MachineError: it failed; the hint contains its last lines.
+        MachineError: the step failed; the hint contains the last lines of its output.
     """
     environment = {
         **with_proxies(),

@@ -31,7 +31,7 @@ def write_boot_sectors(disk: Path, boot: bytes, core: bytes, sectors: int) -> No
     """Write GRUB and a partition table to a disk image, as grub-install would.
 
     GRUB's boot.img loads the code that starts at sector 1, and core.img from grub-mkimage contains
-    its own length. Therefore it is sufficient to copy both. See
+    its own length. Copying both files is therefore enough. See
     https://www.gnu.org/software/grub/manual/grub/html_node/Images.html
 
     Parameters:
@@ -107,8 +107,8 @@ def virtualbox_content(content: Path, disk: Path, work: Path, run: Run) -> None:
     finally:
         run([manage, "unregistervm", name, "--delete"])
     (content / "metadata.json").write_text(json.dumps({"provider": "virtualbox"}) + "\n")
-    with_mac = _VAGRANTFILE.replace("\nend", f'\n  config.vm.base_mac = "{mac}"\nend')
-    (content / "Vagrantfile").write_text(with_mac)
+    vagrantfile = _VAGRANTFILE.replace("\nend", f'\n  config.vm.base_mac = "{mac}"\nend')
+    (content / "Vagrantfile").write_text(vagrantfile)
 
 
 def pack(content: Path, archive: Path, epoch: int) -> None:
@@ -118,7 +118,7 @@ def pack(content: Path, archive: Path, epoch: int) -> None:
         epoch: modification time of all members, in seconds since 1970.
     """
 
-    def plain(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    def normalize(member: tarfile.TarInfo) -> tarfile.TarInfo:
         member.uid = member.gid = 0
         member.uname = member.gname = ""
         member.mtime, member.mode = epoch, 0o644
@@ -130,4 +130,4 @@ def pack(content: Path, archive: Path, epoch: int) -> None:
         tarfile.open(fileobj=compressed, mode="w") as tar,
     ):
         for path in sorted(content.iterdir()):
-            tar.add(path, arcname=path.name, filter=plain)
+            tar.add(path, arcname=path.name, filter=normalize)

@@ -48,7 +48,7 @@ _HINTS = {
 """Maps error messages of Vagrant to hints."""
 
 
-# Paragraphs about Vagrant's Ruby version and experimental features.
+# Matches Vagrant's notices about its Ruby version and experimental features.
 _NOISE = re.compile(r".*warning: .*\.rb|/\S+\.rb:|==> vagrant: ")
 
 
@@ -100,7 +100,7 @@ class Command(Vagrant):
             except subprocess.TimeoutExpired:
                 raise MachineError(
                     f"`{_command_line(command)}` did not answer within {QUERY_TIMEOUT} s",
-                    hint="run `ps -ef | grep vagrant` to see whether another Vagrant works in "
+                    hint="run `ps -ef | grep vagrant` to see whether another Vagrant runs in "
                     f"{self.root}",
                 ) from None
             output = _read_all(stdout)

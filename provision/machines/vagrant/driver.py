@@ -122,10 +122,10 @@ class VagrantDriver:
         states = {status.name: status.state for status in self._vagrant(cluster).status()}
         machines = []
         for entry in shape["machines"]:
-            word = states.get(entry["name"]) or "unknown"
-            state = _STATES.get(word, MachineState.BROKEN)
-            detail = "" if word in _STATES else f"Vagrant's state is {word}"
-            if word == "not_created":
+            vagrant_state = states.get(entry["name"]) or "unknown"
+            state = _STATES.get(vagrant_state, MachineState.BROKEN)
+            detail = "" if vagrant_state in _STATES else f"Vagrant's state is {vagrant_state}"
+            if vagrant_state == "not_created":
                 # The hypervisor may have a machine that Vagrant no longer knows.
                 if not vagrant_provider.exists(shape["provider"], entry["name"]):
                     continue
@@ -246,12 +246,14 @@ class VagrantDriver:
     def _reachable_endpoint(
         self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, progress: Progress
     ) -> Endpoint:
-        """Return an endpoint at the machine's fixed address, or else at Vagrant's.
+        """Return an endpoint at the machine's fixed address, or else at the one Vagrant reports.
 
-        The fixed address stays the same. Vagrant's can be a DHCP lease or a forwarded port.
+        Vagrant's address is the fallback, because it can be a DHCP lease or a forwarded port.
         """
-        fixed = next(entry["address"] for entry in shape["machines"] if entry["name"] == name)
-        address, port = str(fixed), 22
+        fixed_address = next(
+            entry["address"] for entry in shape["machines"] if entry["name"] == name
+        )
+        address, port = str(fixed_address), 22
         if ssh_problem(address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT):
             from provision.machines.vagrant.command import ssh_config
 
@@ -261,7 +263,7 @@ class VagrantDriver:
                 address, port, retry_for=_SSH_TIMEOUT, greeting_timeout=NEW_MACHINE_TIMEOUT
             ):
                 raise MachineError(
-                    f"{name} answers SSH neither at {fixed}:22 nor at {address}:{port}",
+                    f"{name} answers SSH neither at {fixed_address}:22 nor at {address}:{port}",
                     host=name,
                     hint=f"run `provision machine restart {name}`; last lines of its console:\n"
                     f"{self.logs(cluster, name)}",
@@ -273,7 +275,7 @@ class VagrantDriver:
             user="root",
             port=port,
             key_file=cluster.private_key,
-            cluster_address=str(fixed),
+            cluster_address=str(fixed_address),
             host_keys=ShapeFolder(cluster).host_keys(name),
             connect_timeout=_EMULATED_LOGIN_TIMEOUT if is_emulated else 10,
         )

@@ -58,17 +58,17 @@ class Options:
                 f"invalid value {timeout!r} of the vagrant driver's option boot-timeout",
                 hint="use a number of seconds",
             )
-        direct = {name: options[name] for name in _DIRECT_BOOT if name in options}
+        direct_boot = {name: options[name] for name in _DIRECT_BOOT if name in options}
         for name in ("kernel", "initrd"):
-            if name in direct:
-                direct[name] = str(Path(direct[name]).absolute())
-                if not Path(direct[name]).is_file():
+            if name in direct_boot:
+                direct_boot[name] = str(Path(direct_boot[name]).absolute())
+                if not Path(direct_boot[name]).is_file():
                     raise UsageError(
-                        f"the file {direct[name]} of the driver option {name} does not exist"
+                        f"the file {direct_boot[name]} of the driver option {name} does not exist"
                     )
         return cls(
             provider=options.get("provider", "auto"),
             virtualization=options.get("virtualization", "auto"),
             boot_timeout=int(timeout),
-            direct_boot=direct,
+            direct_boot=direct_boot,
         )

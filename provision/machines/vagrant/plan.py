@@ -21,8 +21,8 @@ def first_shape(cluster: ClusterSpec, options: Options, progress: Progress) -> d
     """
     provider, reason = _provider(options)
     progress("", f"vagrant provider {provider}: {reason}")
-    subnet, outer_subnet = pick_subnets(cluster, provider)
-    network, nat = network_names(cluster)
+    subnet, nat_subnet = pick_subnets(cluster, provider)
+    network, nat_network = network_names(cluster)
     shape: dict[str, Any] = {
         "cluster": cluster.name,
         "provider": provider,
@@ -36,20 +36,22 @@ def first_shape(cluster: ClusterSpec, options: Options, progress: Progress) -> d
         shape["interfaces_before"] = list(vagrant_provider.host_only_interfaces())
     if provider == "libvirt":
         virtualization = options.virtualization
-        works = vagrant_provider.kvm_works()
+        has_kvm = vagrant_provider.kvm_works()
         if virtualization == "auto":
-            virtualization = "kvm" if works else "qemu"
+            virtualization = "kvm" if has_kvm else "qemu"
         if virtualization == "qemu":
-            chosen = options.virtualization == "qemu"
-            cause = "virtualization=qemu is set" if chosen else "VT-x and AMD-V are not available"
+            is_explicit = options.virtualization == "qemu"
+            cause = (
+                "virtualization=qemu is set" if is_explicit else "VT-x and AMD-V are not available"
+            )
             progress("", f"warning: machines are emulated and slow, because {cause}")
-        elif not works:
+        elif not has_kvm:
             progress("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
         shape["libvirt"] = {
             "driver": virtualization,
             "mark": mark(cluster),
-            "management_network": nat,
-            "management_subnet": outer_subnet,
+            "management_network": nat_network,
+            "management_subnet": nat_subnet,
             **options.direct_boot,
         }
     return shape

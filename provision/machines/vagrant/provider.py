@@ -1,4 +1,4 @@
-"""Check Vagrant's providers, and clean up what Vagrant left in them."""
+"""Check Vagrant's providers, and remove the machines and networks that Vagrant leaves behind."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def _virtualbox() -> list[str]:
     if shutil.which("VBoxManage") is None:
         return ["VirtualBox is not installed; install it from virtualbox.org"]
     completed = _run(["VBoxManage", "--version"])
-    # Without the kernel module, it prints its version below a warning.
+    # Without the kernel module, VBoxManage prints its version below a warning.
     output = completed.stdout + completed.stderr if completed else ""
     if completed is None or completed.returncode or "WARNING" in output:
         return ["VirtualBox's kernel module is not loaded; run `sudo /sbin/vboxconfig`"]
@@ -88,7 +88,7 @@ def exists(provider: str, name: str) -> bool:
 
 
 def remove_machine(provider: str, cluster: ClusterSpec, name: str) -> None:
-    """Remove a machine that Vagrant no longer knows, if provision created it, and its disk.
+    """Remove a machine that provision created and Vagrant no longer knows, including its disk.
 
     Raises:
         MachineError: the provider cannot remove it.
@@ -113,10 +113,10 @@ def remove_machine(provider: str, cluster: ClusterSpec, name: str) -> None:
 
 def host_only_interfaces() -> dict[str, str]:
     """Return the addresses of VirtualBox's host-only interfaces."""
-    listed = _run(["VBoxManage", "list", "hostonlyifs"])
+    listing = _run(["VBoxManage", "list", "hostonlyifs"])
     addresses: dict[str, str] = {}
     name = ""
-    for line in listed.stdout.splitlines() if listed else ():
+    for line in listing.stdout.splitlines() if listing else ():
         key, _, value = line.partition(":")
         if key == "Name":
             name = value.strip()
@@ -142,8 +142,8 @@ def remove_networks(
             if address == host_address and name not in before:
                 _run_checked(["VBoxManage", "hostonlyif", "remove", name], "")
     elif provider == "libvirt":
-        listed = _run([*_virsh(), "net-list", "--all", "--name"])
-        existing = listed.stdout.split() if listed else []
+        listing = _run([*_virsh(), "net-list", "--all", "--name"])
+        existing = listing.stdout.split() if listing else []
         for name in network_names(cluster):
             if name in existing:
                 _run([*_virsh(), "net-destroy", name])
@@ -154,15 +154,15 @@ def remove_networks(
 
 def _remove_docker_network(host_address: str) -> None:
     """Remove the network that Vagrant's docker provider leaves behind, named after its subnet."""
-    listed = _run(["docker", "network", "ls", "-q", "--filter", "name=vagrant_network_"])
-    for identity in listed.stdout.split() if listed else ():
-        inspected = _run(["docker", "network", "inspect", identity])
-        if inspected is None or inspected.returncode:
+    listing = _run(["docker", "network", "ls", "-q", "--filter", "name=vagrant_network_"])
+    for network_id in listing.stdout.split() if listing else ():
+        inspection = _run(["docker", "network", "inspect", network_id])
+        if inspection is None or inspection.returncode:
             continue
-        network = json.loads(inspected.stdout)[0]
+        network = json.loads(inspection.stdout)[0]
         gateways = [config.get("Gateway") for config in network["IPAM"]["Config"]]
         if host_address in gateways and not network["Containers"]:
-            _run_checked(["docker", "network", "rm", identity], "")
+            _run_checked(["docker", "network", "rm", network_id], "")
 
 
 def _has_volume(name: str) -> bool:
@@ -174,7 +174,7 @@ def _virsh() -> list[str]:
 
 
 def _run(command: Sequence[str]) -> subprocess.CompletedProcess[str] | None:
-    """Return the result of a command, or None if it cannot be run or does not end."""
+    """Return the result of a command, or None if it cannot be run or times out."""
     try:
         return subprocess.run(
             command,

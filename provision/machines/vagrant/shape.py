@@ -42,7 +42,7 @@ class ShapeFolder:
         self._shape = self.path / "shape.json"
 
     def read(self) -> dict[str, Any] | None:
-        """Return the settings, or None before the first machine."""
+        """Return the settings, or None if they have not been written yet."""
         try:
             shape: dict[str, Any] = json.loads(self._shape.read_text(encoding="utf-8"))
         except FileNotFoundError:
@@ -158,12 +158,12 @@ def pick_subnets(cluster: ClusterSpec, provider: str) -> tuple[str, str]:
     """Return the subnets of the nodes' network and of the NAT network.
 
     Raises:
-        UsageError: the requested subnet is in use or VirtualBox refuses it, or none is free.
+        UsageError: the requested subnet is in use, VirtualBox refuses it, or no subnet is free.
     """
-    used = dict(subnets.host_routes())
+    used_networks = dict(subnets.host_routes())
     requested = subnets.parse(cluster.subnet) if cluster.subnet else None
     if requested is not None:
-        if other := subnets.collision(requested, used):
+        if other := subnets.collision(requested, used_networks):
             raise UsageError(
                 f"subnet {requested} overlaps with {other}",
                 hint="use another --subnet, or omit it, which selects an unused one",
@@ -178,9 +178,9 @@ def pick_subnets(cluster: ClusterSpec, provider: str) -> tuple[str, str]:
     candidates = subnets.candidates(cluster.name)
     if provider == "virtualbox":
         candidates = iter(_HOST_ONLY.subnets(new_prefix=24))
-    unused = (net for net in candidates if subnets.collision(net, used) is None)
-    inner = requested or next(unused, None)
-    if inner is None:
+    free_subnets = (net for net in candidates if subnets.collision(net, used_networks) is None)
+    node_subnet = requested or next(free_subnets, None)
+    if node_subnet is None:
         raise UsageError("no unused subnet was found", hint="use --subnet")
-    outer = next((net for net in unused if not net.overlaps(inner)), inner)
-    return str(inner), str(outer)
+    nat_subnet = next((net for net in free_subnets if not net.overlaps(node_subnet)), node_subnet)
+    return str(node_subnet), str(nat_subnet)

@@ -62,7 +62,7 @@ def vagrant(
 def machine_lock(folder: ShapeFolder, name: str, progress: Progress) -> Iterator[int]:
     """Lock a machine, and wait for a Vagrant process that an earlier run left behind.
 
-    If provision is killed, Vagrant continues and keeps this lock, which it has inherited.
+    Vagrant inherits this lock, so it keeps the lock and continues if provision is killed.
 
     Yields:
         The lock's file descriptor, which Vagrant has to inherit.
@@ -89,7 +89,8 @@ def bring_up(
 ) -> None:
     """Create or start a machine with Vagrant. Machines are created one by one and boot in parallel.
 
-    Two Vagrant processes that create machines would copy the same box and define the same networks.
+    If two Vagrant processes created machines at the same time, both would copy the same box and
+    define the same networks.
 
     Parameters:
         timeout: timeout in seconds.

@@ -33,38 +33,38 @@ def run(context: TaskContext) -> Result:
         raise TaskFailed(f"This action ({name}) does not support async.", at=context.task.at)
     context.makes_several_calls()
     loader = PLUGINS.loader("action")
-    files = import_module("ansible.parsing.dataloader").DataLoader()
-    files.set_basedir(str(context.play.directory))
-    # Plugins change their variables, so the first mapping receives what they set.
-    python = {"ansible_python_interpreter": context.connection.target.python}
-    variables: Mapping[str, Any] = ChainMap(python, cast(Any, Variables(context.scope)))
+    data_loader = import_module("ansible.parsing.dataloader").DataLoader()
+    data_loader.set_basedir(str(context.play.directory))
+    # Plugins modify their variables. The ChainMap stores these changes in its first mapping.
+    overrides = {"ansible_python_interpreter": context.connection.target.python}
+    variables: Mapping[str, Any] = ChainMap(overrides, cast(Any, Variables(context.scope)))
     play_context = _play_context(context)
     # Without this context, plugins print their warnings, even those of tasks with no_log.
     display = import_module("ansible._internal._display_utils")
-    captured = display.DeferredWarningContext(variables={})
+    warning_context = display.DeferredWarningContext(variables={})
     try:
-        with captured:
+        with warning_context:
             plugin = loader.get(
                 name,
                 task=_task(context),
                 connection=_connection(context, play_context),
                 play_context=play_context,
-                loader=files,
-                templar=import_module("ansible.template").Templar(files, variables),
+                loader=data_loader,
+                templar=import_module("ansible.template").Templar(data_loader, variables),
                 shared_loader_obj=import_module("ansible.plugins.loader"),
             )
             try:
-                raw = plugin.run(task_vars=variables)
+                raw_result = plugin.run(task_vars=variables)
             finally:
                 plugin.cleanup()
-        context.censor.no_log |= bool(raw.get("_ansible_no_log"))
-        result = _plain_result(raw)
+        context.censor.no_log |= bool(raw_result.get("_ansible_no_log"))
+        result = _plain_result(raw_result)
     except ProvisionError:
         raise
     except Exception as error:  # noqa: BLE001 - foreign code may raise anything
         result = _result_of_error(error)
-    warnings = [_message(entry) for entry in captured.get_warnings()]
-    deprecations = [_deprecation(entry) for entry in captured.get_deprecation_warnings()]
+    warnings = [_message(entry) for entry in warning_context.get_warnings()]
+    deprecations = [_deprecation(entry) for entry in warning_context.get_deprecation_warnings()]
     for key, entries in (("warnings", warnings), ("deprecations", deprecations)):
         if entries:
             result[key] = [*result.get(key, ()), *entries]
@@ -160,8 +160,8 @@ class _Connection:
 def _connection(context: TaskContext, play_context: Any) -> Any:
     """Return the task's connection as ansible-core represents it."""
     base: Any = import_module("ansible.plugins.connection").ConnectionBase
-    kind: Any = type("Connection", (_Connection, base), {"_load_name": "provision"})
-    connection = kind(play_context)
+    connection_class: Any = type("Connection", (_Connection, base), {"_load_name": "provision"})
+    connection = connection_class(play_context)
     connection._shell.set_options()
     # Hide the output of commands. Plugins decide which commands check mode skips.
     connection.context = replace(context, check=False, on_output=None)
@@ -183,7 +183,7 @@ def _bytes(text: str) -> bytes:
 
 
 def _result_of_error(error: Exception) -> Result:
-    """Return the result of a plugin that raised an error. Some errors mean that it was skipped."""
+    """Return the result of a plugin that raised an error. Some errors skip the task."""
     result = without_marks(dict(getattr(error, "result", {})))
     message = str(error) or type(error).__name__
     if not result.get("skipped"):
@@ -217,7 +217,7 @@ def _message(entry: Any) -> Any:
 
 
 def _deprecation(entry: Any) -> dict[str, Any]:
-    """Return a deprecation as registered results contain it."""
+    """Return a deprecation in the format of registered results."""
     name = entry.deprecator and entry.deprecator.resolved_name
     fields = {
         "msg": _message(entry),

@@ -27,8 +27,8 @@ def run(context: TaskContext) -> Result:
         context.run.refresh_groups()
         if changed and name not in context.play.hosts:
             context.play.add_host_name(name)
-    added = {"host_name": name, "groups": groups, "host_vars": variables}
-    return {"changed": changed, "add_host": added}
+    new_host = {"host_name": name, "groups": groups, "host_vars": variables}
+    return {"changed": changed, "add_host": new_host}
 
 
 ACTION = Action(

@@ -30,8 +30,8 @@ def run(context: TaskContext) -> Result:
     vault = context.run.options.vault
     parts = [read(folder / name, vault, args["decrypt"], at) for name in names]
     content = join_fragments(parts, args["delimiter"])
-    names_of_copy = {param.name for param in COPY.params} - {"src", "remote_src"}
-    copy_args = {name: value for name, value in args.items() if name in names_of_copy}
+    copy_params = {param.name for param in COPY.params} - {"src", "remote_src"}
+    copy_args = {name: value for name, value in args.items() if name in copy_params}
     result = send(context, Content(content), None, COPY.validate(copy_args))
     if result.get("diff"):  # a single mapping, as the module returns it
         result["diff"] = result["diff"][0]

@@ -15,10 +15,10 @@ from provision.templating.names import plain_parts
 def run(context: TaskContext) -> Result:
     args = context.args
     context.censor.always_shown = not args["quiet"]
-    success = args["success_msg"]
+    success_message = args["success_msg"]
     result: Result = {
         "changed": False,
-        "msg": "All assertions passed" if success is None else success,
+        "msg": "All assertions passed" if success_message is None else success_message,
     }
     templar, at = context.run.templar, context.task.at
     deprecations: list[str] = []
@@ -34,7 +34,7 @@ def run(context: TaskContext) -> Result:
 
 
 def _conditions(that: Any, context: TaskContext) -> list[Any]:
-    """Return the conditions, as they are written if possible. A template can return a list."""
+    """Return the conditions, unrendered if possible. A template can return a list of them."""
     if isinstance(that, str) and is_template(that) and not is_expression(that):
         match plain_parts(str(that)):
             case [[name]] if isinstance(context.scope.raw(name), list):

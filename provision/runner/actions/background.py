@@ -17,13 +17,13 @@ from provision.runner.keywords import render_number
 from provision.runner.outcome import Result, add_lines
 
 DEFAULT_POLL = 15.0
-"""Seconds between the lines that say that a job is still running."""
+"""Seconds between two reports that a job is still running."""
 FIRST_PAUSE, LAST_PAUSE = 0.02, 1.0
 """Seconds between status checks of a job. The pause doubles from the first value to the last."""
-_OUTPUT = ("rc", "module_stdout", "module_stderr", "stdout_lines", "stderr_lines")
+_OUTPUT_KEYS = ("rc", "module_stdout", "module_stderr", "stdout_lines", "stderr_lines")
 
 _HINT = "remove async and poll, or use command or shell"
-_IN_BACKGROUND = frozenset({"package", "uri"})
+_ASYNC_ACTIONS = frozenset({"package", "uri"})
 """The actions that support ``async``, because they only prepare a single module call."""
 
 
@@ -67,7 +67,7 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
     if "module_stdout" not in result or "msg" in result:
         return result
     # The job was a foreign module, whose result is in its output.
-    job = {name: value for name, value in result.items() if name not in _OUTPUT}
+    job = {name: value for name, value in result.items() if name not in _OUTPUT_KEYS}
     from provision.runner.foreign.call import result_of  # slow to import
 
     job.update({"stderr": result["module_stderr"], **result_of("the module", result)})
@@ -78,7 +78,7 @@ def job_status(context: TaskContext, args: Mapping[str, Any]) -> Result:
 def wait_for_job(context: TaskContext, started: Result) -> Result:
     """Return the result of a job once it has ended.
 
-    The job goes on if the connection breaks, for example because it restarts the network.
+    The job continues if the connection breaks, for example when the job restarts the network.
 
     Raises:
         Unreachable: The host is still unreachable after the timeout.
@@ -86,24 +86,24 @@ def wait_for_job(context: TaskContext, started: Result) -> Result:
     job = started.get("ansible_job_id")
     if job is None:
         return started
-    asking = replace(context, job_directory=None, timeout=None)
+    status_context = replace(context, job_directory=None, timeout=None)
     began = time.monotonic()
     pause, next_report = FIRST_PAUSE, began + context.poll
     while True:
         context.sleep(pause)
         pause = min(pause * 2, context.poll, LAST_PAUSE)
-        is_over = time.monotonic() > began + (context.timeout or 0.0) + context.poll
+        timed_out = time.monotonic() > began + (context.timeout or 0.0) + context.poll
         try:
-            result = job_status(asking, {"jid": job, "mode": "status"})
+            result = job_status(status_context, {"jid": job, "mode": "status"})
         except Unreachable:
-            if is_over:
+            if timed_out:
                 raise
-            asking.reconnect()
+            status_context.reconnect()
             continue
         if result["finished"]:
-            job_status(asking, {"jid": job, "mode": "cleanup"})
+            job_status(status_context, {"jid": job, "mode": "cleanup"})
             return result
-        if is_over:
+        if timed_out:
             message = (
                 f"async task did not complete within the requested time - {context.timeout:g}s"
             )
@@ -114,7 +114,7 @@ def wait_for_job(context: TaskContext, started: Result) -> Result:
 
 
 def _needs_controller(task: Task) -> bool:
-    return task.action in ACTIONS and task.action not in _IN_BACKGROUND
+    return task.action in ACTIONS and task.action not in _ASYNC_ACTIONS
 
 
 def _refusal(task: Task) -> str:

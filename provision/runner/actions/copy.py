@@ -51,8 +51,8 @@ def send(
     """Make a file on the node contain ``content``.
 
     Parameters:
-        source: The file with the content, for ``mode: preserve``, the name and diffs.
-        args: Arguments of the module ``copy``. The default is those of the task.
+        source: The content's file, which is used for ``mode: preserve``, the file name and diffs.
+        args: Arguments of the module ``copy``. The default is the task's arguments.
 
     Raises:
         Unreachable: The session broke.
@@ -93,7 +93,7 @@ def _file_args(
     expected = args.get("checksum")
     if expected and expected != content.sha1:
         raise TaskFailed(
-            f"the content's SHA-1 is {content.sha1}, not {expected} as the task says",
+            f"the content's SHA-1 is {content.sha1}, but the task expects {expected}",
             at=context.task.at,
         )
     file_args: dict[str, Any] = {"checksum": content.sha1, "size": len(content.data)}
@@ -188,7 +188,7 @@ def _small_files_args(
 ) -> tuple[dict[str, Any], bytes]:
     """Return the arguments and the content of one call that copies several small files.
 
-    For 2,000 unchanged files in 50 folders, this takes 2.0 s on three nodes instead of 6.0 s.
+    With such calls, 2,000 unchanged files in 50 folders take 2.0 s on three nodes instead of 6.0 s.
     """
     entries = []
     for content, source, dest in files:
@@ -219,9 +219,9 @@ def _link_args(context: TaskContext, path: str, dest: str) -> dict[str, Any]:
 def _folder_args(context: TaskContext) -> dict[str, Any]:
     """Return the arguments that all folders share."""
     args = context.args
-    owner = {"mode": args["directory_mode"], "owner": args["owner"], "group": args["group"]}
-    owner = {name: value for name, value in owner.items() if value is not None}
-    return _validate_for_file(context, {"path": "/", "state": "directory", **owner})
+    attributes = {"mode": args["directory_mode"], "owner": args["owner"], "group": args["group"]}
+    attributes = {name: value for name, value in attributes.items() if value is not None}
+    return _validate_for_file(context, {"path": "/", "state": "directory", **attributes})
 
 
 def _validate_for_file(context: TaskContext, args: dict[str, Any]) -> dict[str, Any]:

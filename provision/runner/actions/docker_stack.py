@@ -35,9 +35,9 @@ def run(context: TaskContext) -> Result:
         return context.call("docker_stack", args)
     if not compose:
         raise TaskFailed("docker_stack: compose is missing", at=context.task.at)
-    node = _Node(context)
+    node_files = _NodeFiles(context)
     try:
-        sources = [node.source(entry, number) for number, entry in enumerate(compose, 1)]
+        sources = [node_files.source(entry, number) for number, entry in enumerate(compose, 1)]
         stack = load_stack(str(args["name"]), sources, context.env)
     except DataError as error:
         raise TaskFailed(str(error.message), at=error.at, hint=error.hint) from None
@@ -53,7 +53,7 @@ def run(context: TaskContext) -> Result:
     return result
 
 
-class _Node:
+class _NodeFiles:
     """The files of a task's node."""
 
     def __init__(self, context: TaskContext) -> None:
@@ -63,7 +63,7 @@ class _Node:
         at = self._context.task.at
         if isinstance(entry, dict):
             name = str(at) if at else f"compose[{number}]"
-            return Source(entry, name, "", self._no_folder)
+            return Source(entry, name, "", self._read_absolute)
         if not isinstance(entry, str):
             raise DataError(f"compose[{number}] is neither a path nor a mapping", at=at)
         content = self._read(entry, at or Location(entry))
@@ -85,7 +85,7 @@ class _Node:
             )
         return base64.b64decode(result["content"])
 
-    def _no_folder(self, path: str, at: Location) -> bytes:
+    def _read_absolute(self, path: str, at: Location) -> bytes:
         if path.startswith(("/", "~")):
             return self._read(path, at)
         raise DataError(

@@ -21,13 +21,15 @@ def run(context: TaskContext) -> Result:
         return {"changed": False, "skipped": True, "msg": "fetch is skipped in check mode"}
     spec = context.run.catalog.own("slurp")
     assert spec is not None
-    slurped, content = context.call_with_blob("slurp", spec.validate({"src": src, "as_blob": True}))
-    if slurped.get("failed"):
+    slurp_result, content = context.call_with_blob(
+        "slurp", spec.validate({"src": src, "as_blob": True})
+    )
+    if slurp_result.get("failed"):
         if args["fail_on_missing"]:
-            return {**slurped, "file": src}
-        return {"changed": False, "file": src, "msg": slurped.get("msg", "") + ", ignored"}
+            return {**slurp_result, "file": src}
+        return {"changed": False, "file": src, "msg": slurp_result.get("msg", "") + ", ignored"}
     digest = hashlib.sha1(content, usedforsecurity=False).hexdigest()
-    if args["validate_checksum"] and slurped.get("checksum") not in (None, digest):
+    if args["validate_checksum"] and slurp_result.get("checksum") not in (None, digest):
         raise TaskFailed("the received content has the wrong checksum", host=context.host)
     result: Result = {
         "dest": str(dest),

@@ -19,8 +19,10 @@ def run(context: TaskContext) -> Result:
     modules = context.scope.get("ansible_facts_modules") or context.run.options.facts_modules
     names = modules.split(",") if isinstance(modules, str) else modules
     network_os = context.scope.get("ansible_network_os")
-    smart = f"{network_os}_facts" if network_os else "setup"
-    names = [smart if name.strip() == "smart" else name.strip() for name in names or ["smart"]]
+    default_module = f"{network_os}_facts" if network_os else "setup"
+    names = [
+        default_module if name.strip() == "smart" else name.strip() for name in names or ["smart"]
+    ]
     if names == ["setup"]:
         return _setup(context)
     from provision.templating.filters.mappings import combine  # few playbooks need it
@@ -61,7 +63,7 @@ def _setup(context: TaskContext) -> Result:
 
 
 def _gather(context: TaskContext) -> Result:
-    """Return the facts of a new session. Gather them again if tasks may have changed the host."""
+    """Return the facts from the session's start, or run `setup` if those cannot be reused."""
     names = ("gather_subset", "filter", "gather_timeout", "fact_path")
     args = context.defaults_of("setup")
     args.update({name: context.args[name] for name in names if context.args[name]})

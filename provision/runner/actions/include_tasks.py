@@ -47,7 +47,7 @@ def run(context: TaskContext) -> Result:
 
 
 def refuse_endless_include(context: TaskContext) -> None:
-    """Refuse an include inside ``MAX_DEPTH`` others, which probably includes itself.
+    """Refuse an include that is nested ``MAX_DEPTH`` deep, because it probably includes itself.
 
     Raises:
         TaskFailed: There are too many includes.

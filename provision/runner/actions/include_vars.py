@@ -22,9 +22,9 @@ def run(context: TaskContext) -> Result:
     try:
         return _read(context)
     except ProvisionError as error:
-        failed = failure(error)
+        result = failure(error)
         # Ansible returns the error as `message`.
-        return {**failed, "message": failed["msg"], **_variables_result({}, [])}
+        return {**result, "message": result["msg"], **_variables_result({}, [])}
 
 
 def _variables_result(variables: dict[str, Any], files: list[Path]) -> Result:
@@ -61,9 +61,9 @@ def _read(context: TaskContext) -> Result:
 def _in_directory(context: TaskContext) -> list[Path]:
     args = context.args
     folder = find(context.search(), "vars", str(args["dir"]), at=context.task.at, directory=True)
-    endings = {str(ending).removeprefix(".") for ending in args["extensions"]}
+    extensions = {str(ending).removeprefix(".") for ending in args["extensions"]}
     pattern = re.compile(args["files_matching"]) if args["files_matching"] else None
-    ignored = [re.compile(str(pattern)) for pattern in args["ignore_files"] or ()]
+    ignore_patterns = [re.compile(str(pattern)) for pattern in args["ignore_files"] or ()]
     files: list[Path] = []
     tree = os.walk(folder, followlinks=True)
     for path in sorted(Path(parent, name) for parent, _, names in tree for name in names):
@@ -74,15 +74,15 @@ def _in_directory(context: TaskContext) -> list[Path]:
             continue
         if pattern and not pattern.search(path.name):
             continue
-        if any(expression.search(path.name) for expression in ignored):
+        if any(expression.search(path.name) for expression in ignore_patterns):
             continue
-        if path.suffix.removeprefix(".") not in endings:
+        if path.suffix.removeprefix(".") not in extensions:
             if args["ignore_unknown_extensions"]:
                 continue
             raise TaskFailed(
-                f"{path} does not have a valid extension: {', '.join(sorted(endings))}",
+                f"{path} does not have a valid extension: {', '.join(sorted(extensions))}",
                 at=context.task.at,
-                hint="set ignore_unknown_extensions, or extensions",
+                hint="add its extension to `extensions`, or set ignore_unknown_extensions",
             )
         files.append(path)
     return files

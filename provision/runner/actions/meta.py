@@ -65,7 +65,7 @@ def apply(play: PlayState, host: str, step: Step, operation: str) -> None:
 
 
 def concerns_all_hosts(task: Task) -> bool:
-    """Return whether the first host runs a ``meta`` task for all."""
+    """Return whether the first host runs a ``meta`` task on behalf of all hosts."""
     return _operation_of(task) not in _PER_HOST
 
 

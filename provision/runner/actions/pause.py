@@ -16,7 +16,7 @@ from provision.runner.outcome import Result
 def run(context: TaskContext) -> Result:
     args = context.args
     started, start_time = time.monotonic(), dt.datetime.now()  # noqa: DTZ005  as in Ansible
-    typed = ""
+    user_input = ""
     if args["seconds"] is not None or args["minutes"] is not None:
         seconds = args["seconds"] if args["seconds"] is not None else args["minutes"] * 60
         context.report_progress(f"pausing for {seconds:g} s")
@@ -24,10 +24,12 @@ def run(context: TaskContext) -> Result:
         message = f"Paused for {_duration(args, time.monotonic() - started)}"
     elif sys.stdin.isatty():
         prompt = args["prompt"] or "Press enter to continue, Ctrl+C to interrupt"
-        typed = input(prompt + ": ") if args["echo"] else getpass.getpass(prompt + ": ")
+        user_input = input(prompt + ": ") if args["echo"] else getpass.getpass(prompt + ": ")
         message = "Paused until the user continued"
     else:
-        context.run.warn("pause: not waiting for input, there is no terminal", context.task.at)
+        context.run.warn(
+            "pause: not waiting for input, because there is no terminal", context.task.at
+        )
         message = "Not paused: no terminal"
     return {
         "changed": False,
@@ -38,7 +40,7 @@ def run(context: TaskContext) -> Result:
         "stdout_lines": [message],
         "stderr": "",
         "rc": 0,
-        "user_input": typed,
+        "user_input": user_input,
         "echo": args["echo"],
     }
 

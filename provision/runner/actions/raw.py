@@ -17,10 +17,10 @@ def run(context: TaskContext) -> Result:
     if context.args["executable"]:
         command = f"{shlex.quote(context.args['executable'])} -c {shlex.quote(command)}"
     connection = context.connection
-    rc, out, err = context.run.sessions.raw(
+    rc, stdout, stderr = context.run.sessions.raw(
         connection.target, command, connection.become, context.timeout
     )
-    result: Result = {"changed": True, "rc": rc, "stdout": out, "stderr": err}
+    result: Result = {"changed": True, "rc": rc, "stdout": stdout, "stderr": stderr}
     if rc:
         result.update(failed=True, msg="non-zero return code")
     add_lines(result)

@@ -12,8 +12,10 @@ from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id && cut -d' ' -f22 /proc/1/stat"
-"""Prints text that differs after each boot. A container has the boot ID of its host, so the start
-time of its init process is part of the text."""
+"""A command whose output differs after each boot.
+
+A container has the boot ID of its host, so the output includes the start time of the init process.
+"""
 _PATHS = ("/sbin", "/bin", "/usr/sbin", "/usr/bin", "/usr/local/sbin")
 # Run the command in the background, so that the reply arrives before the node restarts.
 _COMMAND = "(sleep {delay}; {command}) >/dev/null 2>&1 </dev/null &"
@@ -27,14 +29,14 @@ def run(context: TaskContext) -> Result:
         return {"changed": True, "rebooted": True, "elapsed": 0}
     started = time.monotonic()
     deadline = started + args["reboot_timeout"]
-    before = _shell(context, args["boot_time_command"])
-    _begin(context)
+    old_boot_id = _shell(context, args["boot_time_command"])
+    _request_reboot(context)
     context.report_progress(f"waiting up to {args['reboot_timeout']:g} s for the host to restart")
     context.sleep(args["pre_reboot_delay"] + 1)
     while True:
         context.reconnect()
         try:
-            if _shell(context, args["boot_time_command"]) != before:
+            if _shell(context, args["boot_time_command"]) != old_boot_id:
                 break
         except (Unreachable, TaskFailed):
             pass
@@ -42,7 +44,7 @@ def run(context: TaskContext) -> Result:
             raise TaskFailed(
                 f"the host was still not ready {args['reboot_timeout']:g} seconds after the reboot",
                 host=context.host,
-                hint="raise reboot_timeout, or look at its console",
+                hint="raise reboot_timeout, or check the host's console",
             )
         context.sleep(1)
     if args["post_reboot_delay"]:
@@ -51,11 +53,11 @@ def run(context: TaskContext) -> Result:
         )
         context.sleep(args["post_reboot_delay"])
     wait_until_reachable(context, deadline, 1)
-    _test(context)
+    _run_test_command(context)
     return {"changed": True, "rebooted": True, "elapsed": int(time.monotonic() - started)}
 
 
-def _begin(context: TaskContext) -> None:
+def _request_reboot(context: TaskContext) -> None:
     args = context.args
     message = shlex.quote(args["msg"])
     command = args["reboot_command"] or (
@@ -70,7 +72,7 @@ def _begin(context: TaskContext) -> None:
         return
 
 
-def _test(context: TaskContext) -> None:
+def _run_test_command(context: TaskContext) -> None:
     command = context.args["test_command"]
     if command:
         _shell(context, command)

@@ -1,4 +1,4 @@
-"""List all actions, and import them when a playbook uses them."""
+"""List all actions, and import each one when a playbook uses it."""
 
 from __future__ import annotations
 
@@ -41,31 +41,31 @@ _NAMES = (
     "validate_argument_spec",
     "wait_for_connection",
 )
-_RESERVED = {"assert": "assert_"}
+_FILE_NAMES = {"assert": "assert_"}
 
 
 class _Actions(Mapping[str, Action]):
     """The actions by name. Each is imported when it is first used."""
 
     def __init__(self) -> None:
-        self._known: dict[str, Action | None] = dict.fromkeys(_NAMES)
+        self._actions: dict[str, Action | None] = dict.fromkeys(_NAMES)
 
     def __getitem__(self, name: str) -> Action:
-        action = self._known[name]
+        action = self._actions[name]
         if action is None:
-            module = f"provision.runner.actions.{_RESERVED.get(name, name)}"
-            action = self._known[name] = importlib.import_module(module).ACTION
+            module = f"provision.runner.actions.{_FILE_NAMES.get(name, name)}"
+            action = self._actions[name] = importlib.import_module(module).ACTION
         assert action is not None
         return action
 
     def __contains__(self, name: object) -> bool:
-        return name in self._known
+        return name in self._actions
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._known)
+        return iter(self._actions)
 
     def __len__(self) -> int:
-        return len(self._known)
+        return len(self._actions)
 
 
 ACTIONS: Mapping[str, Action] = _Actions()

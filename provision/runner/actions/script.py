@@ -42,14 +42,14 @@ def run(context: TaskContext) -> Result:
     if folder.get("failed"):
         return folder
     try:
-        remote = f"{folder['path']}/{path.name}"
+        remote_path = f"{folder['path']}/{path.name}"
         spec = context.run.catalog.own("copy")
         assert spec is not None
-        copy_args = spec.validate({"dest": remote, "mode": "0700"})
-        copied = send(context, Content(content), path, copy_args)
-        if copied.get("failed"):
-            return copied
-        command = shlex.quote(remote) + arguments
+        copy_args = spec.validate({"dest": remote_path, "mode": "0700"})
+        copy_result = send(context, Content(content), path, copy_args)
+        if copy_result.get("failed"):
+            return copy_result
+        command = shlex.quote(remote_path) + arguments
         if args["executable"]:
             command = f"{args['executable']} {command}"
         result = _call(context, "shell", cmd=command, chdir=args["chdir"], strip_empty_ends=False)
@@ -60,7 +60,7 @@ def run(context: TaskContext) -> Result:
 
 
 def _split(line: str) -> tuple[str, str]:
-    """Return the script's name, and its arguments unchanged for the node's shell."""
+    """Return the script's name and its arguments, which stay unchanged for the node's shell."""
     rest = io.StringIO(line)
     lexer = shlex.shlex(rest, posix=True)
     lexer.whitespace_split, lexer.commenters = True, ""

@@ -33,7 +33,7 @@ def _name(name: Any, context: TaskContext) -> Any:
         raise TaskFailed(
             f"Invalid variable name '{name}'{kind}",
             at=context.task.at,
-            hint="use letters, digits and underscores, and no digit at the beginning",
+            hint="use letters, digits and underscores, and do not start with a digit",
         )
     return name
 
@@ -45,7 +45,7 @@ ACTION = Action(
         params=(
             Param(
                 "cacheable",
-                "Set the variables as facts too, which a fact cache keeps.",
+                "Also set the variables as facts, so that a fact cache keeps them.",
                 type="bool",
                 default=False,
             ),

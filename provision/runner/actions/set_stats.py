@@ -20,7 +20,7 @@ def run(context: TaskContext) -> Result:
             raise TaskFailed(
                 f"Invalid variable name '{name}'",
                 at=context.task.at,
-                hint="use letters, digits and underscores, and no digit at the beginning",
+                hint="use letters, digits and underscores, and do not start with a digit",
             )
     hosts = [context.host] if args["per_host"] else [""]
     if args["per_host"] and render_bool(

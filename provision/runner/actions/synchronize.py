@@ -90,7 +90,7 @@ def _options(context: TaskContext) -> list[str]:
 
 
 def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
-    """Return the ssh command that reaches the host as the task's session does."""
+    """Return an ssh command that connects to the host with the settings of the task's session."""
     args = context.args
     command = ["ssh", "-o", "BatchMode=yes"]
     port = args["dest_port"] or target.port
@@ -161,7 +161,7 @@ ACTION = Action(
             Param("delay_updates", "Replace all files at the end.", type="bool", default=True),
             Param("copy_links", "Copy the targets of links.", type="bool", default=False),
             *(
-                Param(name, f"rsync's --{name}. [default: as `archive`]", type="bool")
+                Param(name, f"rsync's --{name}. [default: same as `archive`]", type="bool")
                 for name in _PARTS_OF_ARCHIVE
             ),
             Param(
@@ -173,7 +173,7 @@ ACTION = Action(
             ),
             Param("rsync_opts", "Additional options.", type="list", elements="str", default=[]),
             Param("rsync_path", "Path of rsync on the host."),
-            Param("rsync_timeout", "Timeout in seconds without data.", type="int", default=0),
+            Param("rsync_timeout", "I/O timeout in seconds.", type="int", default=0),
             Param("dest_port", "SSH port of the host.", type="int"),
             Param("private_key", "File with the SSH key.", type="path"),
             Param("set_remote_user", "Log in as ansible_user.", type="bool", default=True),

@@ -31,7 +31,7 @@ _FROM_COPY = (
     "setype",
     "selevel",
 )
-# Ansible accepts "\n" with a backslash, and the newline that YAML creates in double quotes.
+# Like Ansible, accept both the escape sequence (a backslash and "n") and a real newline.
 _ENDINGS = {text: end for end in ("\n", "\r", "\r\n") for text in (repr(end)[1:-1], end)}
 
 
@@ -61,10 +61,10 @@ def read_template(context: TaskContext) -> tuple[Path, LocatedStr]:
 
 
 def _params() -> tuple[Param, ...]:
-    copied = [p for p in COPY.params if p.name in _FROM_COPY]
+    copy_params = [p for p in COPY.params if p.name in _FROM_COPY]
     return (
         Param("src", "Template, next to the task file or in `templates/`.", required=True),
-        *(p._replace(required=True) if p.name == "dest" else p for p in copied),
+        *(p._replace(required=True) if p.name == "dest" else p for p in copy_params),
         Param("newline_sequence", "Line endings.", default="\\n", choices=tuple(_ENDINGS)),
         Param("output_encoding", "Encoding of the file.", default="utf-8"),
         Param("trim_blocks", "Remove the newline after a block.", type="bool", default=True),

@@ -1,7 +1,7 @@
 """validate_argument_spec: check variables against a role's argument specification.
 
-Roles have it in ``meta/argument_specs.yml``. It declares options with type, elements, required,
-choices and options, and rules for combinations such as ``mutually_exclusive``.
+A role's ``meta/argument_specs.yml`` declares its options (type, elements, required, choices and
+nested options), and rules for combining them, such as ``mutually_exclusive``.
 https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_reuse_roles.html#role-argument-validation
 """
 
@@ -57,9 +57,9 @@ def secrets(options: Options, values: Mapping[str, Any]) -> list[str]:
 
 
 def _param(name: str, option: Mapping[str, Any]) -> Param:
-    inner = tuple(_param(*entry) for entry in (option.get("options") or {}).items())
+    suboptions = tuple(_param(*entry) for entry in (option.get("options") or {}).items())
     aliases = tuple(option.get("aliases") or ())
-    return Param(name, aliases=aliases, options=inner, secret=bool(option.get("no_log")))
+    return Param(name, aliases=aliases, options=suboptions, secret=bool(option.get("no_log")))
 
 
 def _check(
@@ -73,18 +73,18 @@ def _check(
 
     Parameters:
         path: The names of the options that contain the dictionary.
-        parent: The innermost of them, with the rules for combinations.
+        parent: The innermost of these options, which has the rules for combining values.
     """
     suffix = f" found in {' -> '.join(path)}" if path else ""
     undeclared += _remove_undeclared(options, values, path)
     yield from (error + suffix for error in _check_values(options, values, parent))
     for name, option in options.items():
-        inner, value = option.get("options"), values.get(name)
-        if not inner or value is None:
+        suboptions, value = option.get("options"), values.get(name)
+        if not suboptions or value is None:
             continue
         for entry in value if isinstance(value, list) else [value]:
             if isinstance(entry, dict):
-                yield from _check(inner, dict(entry), (*path, name), option, undeclared)
+                yield from _check(suboptions, dict(entry), (*path, name), option, undeclared)
             else:
                 yield f"'{name}' must contain only dictionaries{suffix}"
 
@@ -179,13 +179,13 @@ def _convert(kind: str, value: Any) -> Any:
 
 
 def _check_choices(name: str, choices: list[Any], value: Any) -> Iterator[str]:
-    listed = ", ".join(str(choice) for choice in choices)
+    choices_text = ", ".join(str(choice) for choice in choices)
     if isinstance(value, list):
-        wrong = ", ".join(str(entry) for entry in value if entry not in choices)
-        if wrong:
-            yield f"'{name}' must contain only {listed}; got {wrong}"
+        invalid_entries = ", ".join(str(entry) for entry in value if entry not in choices)
+        if invalid_entries:
+            yield f"'{name}' must contain only {choices_text}; got {invalid_entries}"
     elif value not in choices:
-        yield f"'{name}' must be one of {listed}; got {value}"
+        yield f"'{name}' must be one of {choices_text}; got {value}"
 
 
 def _check_relations(parent: Mapping[str, Any], values: Mapping[str, Any]) -> Iterator[str]:
@@ -212,7 +212,7 @@ def _check_relations(parent: Mapping[str, Any], values: Mapping[str, Any]) -> It
 
 
 def _groups(names: Any) -> list[list[str]]:
-    """Return lists of names. A single list may be written without the outer one."""
+    """Return a list of lists of names. A single group may be written as a flat list."""
     groups = list(names or ())
     return [groups] if groups and all(isinstance(name, str) for name in groups) else groups
 

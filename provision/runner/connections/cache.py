@@ -18,7 +18,7 @@ class Connections:
     """Resolves the connections of tasks, and caches them.
 
     Parameters:
-        is_implicit: Returns whether the inventory does not contain a host.
+        is_implicit: Returns whether a host is missing from the inventory.
         warn: Called once with the SSH options that have no effect.
     """
 
@@ -33,7 +33,7 @@ class Connections:
         self._options = options
         self._is_implicit = is_implicit
         self._warn = warn
-        self._unused: set[str] = set()
+        self._reported: set[str] = set()
         self._cache: dict[str, tuple[tuple[tuple[Any, ...], Mapping[str, Any]], Connection]] = {}
 
     def get(
@@ -48,12 +48,12 @@ class Connections:
 
         Parameters:
             host: The host that runs the task.
-            written: Its variables in ``resolver.NAMES``, not rendered.
-            variables: All its variables, rendered on use.
+            written: The host's variables in ``resolver.NAMES``, not rendered.
+            variables: All variables of the host, rendered on use.
             scope: The variables with which the task's keywords are rendered.
 
         Raises:
-            InventoryError, PlaybookError: As ``resolver.resolve``.
+            InventoryError, PlaybookError: See ``resolver.resolve``.
         """
         keywords = tuple(getattr(settings, name) for name in resolver.KEYWORDS)
         key = (keywords, written)
@@ -71,7 +71,7 @@ class Connections:
         connection = resolver.resolve(
             host, variables, settings, self._options, implicit=implicit, find_plugin=_find_plugin
         )
-        if connection.target.plugin is not None:  # it also depends on other variables
+        if connection.target.plugin is not None:  # a plugin also reads other variables
             return connection
         if connection.target.connection == "ssh":
             self._warn_of_unused_options(variables)
@@ -80,10 +80,10 @@ class Connections:
         return connection
 
     def _warn_of_unused_options(self, variables: Scope) -> None:
-        unused = {*resolver.unused_ssh_options(variables, self._options)} - self._unused
-        if unused:
-            self._unused |= unused
-            self._warn(f"these SSH options have no effect: {', '.join(sorted(unused))}")
+        unused_options = {*resolver.unused_ssh_options(variables, self._options)} - self._reported
+        if unused_options:
+            self._reported |= unused_options
+            self._warn(f"these SSH options have no effect: {', '.join(sorted(unused_options))}")
 
 
 def _find_plugin(*arguments: Any) -> CommandRunner | None:

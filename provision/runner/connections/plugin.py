@@ -21,7 +21,7 @@ from provision.templating.plugins import PLUGINS, Variables, option_from_facts
 
 T = TypeVar("T")
 
-_INPUT = "umask 077 && mktemp -d"
+_CREATE_INPUT_FOLDER = "umask 077 && mktemp -d"
 
 
 @dataclass(frozen=True)
@@ -30,7 +30,7 @@ class ConnectionPlugin:
 
     Parameters:
         name: The plugin's full name.
-        options: The variables that it reads, to tell hosts and users apart.
+        options: The variables that the plugin reads. They distinguish hosts and users.
     """
 
     name: str
@@ -46,23 +46,23 @@ class ConnectionPlugin:
             return self._run_with_file(command, stdin)
 
     def _run_with_file(self, command: str, stdin: bytes) -> tuple[int, bytes, bytes]:
-        """Send the input as a file, because the plugin cannot pass it on."""
-        status, out, err = self._execute(_INPUT, b"")
-        folder = out.decode().strip()
+        """Send the input as a file, because the plugin cannot write to the command's stdin."""
+        status, stdout, stderr = self._execute(_CREATE_INPUT_FOLDER, b"")
+        folder = stdout.decode().strip()
         if status or not folder.startswith("/"):
-            return status or 1, out, err
-        with tempfile.TemporaryDirectory() as private:
-            file = Path(private, "input")
+            return status or 1, stdout, stderr
+        with tempfile.TemporaryDirectory() as local_folder:
+            file = Path(local_folder, "input")
             file.write_bytes(stdin)
             _call_plugin(self.host, lambda: self.plugin.put_file(str(file), f"{folder}/input"))
         line = f"{command} < {folder}/input; status=$?; rm -rf {folder}; exit $status"
         return self._execute(line, b"")
 
     def _execute(self, command: str, stdin: bytes) -> tuple[int, bytes, bytes]:
-        status, out, err = _call_plugin(
+        status, stdout, stderr = _call_plugin(
             self.host, lambda: self.plugin.exec_command(command, in_data=stdin or None)
         )
-        return int(status), bytes(out), bytes(err)
+        return int(status), bytes(stdout), bytes(stderr)
 
 
 def find_plugin(
@@ -76,13 +76,13 @@ def find_plugin(
             remote_user.
 
     Raises:
-        Unreachable, TaskFailed: The plugin refuses its options.
+        Unreachable, TaskFailed: The plugin rejects its options.
     """
     loader = PLUGINS.loader("connection")
     if loader is None or not loader.find_plugin_with_context(name).resolved:
         return None
-    seen = Variables(variables) if isinstance(variables, Scope) else variables
-    return _call_plugin(host, lambda: _load(loader, name, host, seen, settings))
+    plugin_variables = Variables(variables) if isinstance(variables, Scope) else variables
+    return _call_plugin(host, lambda: _load(loader, name, host, plugin_variables, settings))
 
 
 def _load(

@@ -41,7 +41,7 @@ def preconnect(
 
     Parameters:
         path: The playbook's file.
-        document: Its parsed YAML.
+        document: The playbook's parsed YAML.
         pool: The pool for the sessions. It installs no agent until the block has ended.
     """
     connections = list(_connections(path, document, inventory, options))[: options.forks]
@@ -58,7 +58,7 @@ def preconnect(
             for connection in connections:
                 threading.Thread(target=_open, args=(pool, connection), daemon=True).start()
             if any(connection.target.connection == "ssh" for connection in connections):
-                # Import this first, because the nodes wait for it.
+                # Import the SSH library first, because no handshake can start without it.
                 ssh.load()
             # Read the agent's 190 files during the handshakes. Later, each read would compete with
             # a thread that imports modules, which delays all hosts by up to 90 ms.
@@ -84,12 +84,12 @@ def _connections(
     try:
         inventory.load_adjacent(path.absolute().parent)
         hosts = inventory.match(play["hosts"])
-        limited = inventory.limit(options.limit) if options.limit else None
+        allowed_hosts = inventory.limit(options.limit) if options.limit else None
     except (ProvisionError, TypeError, ValueError):  # raised again in the run, which reports it
         return
     settings: Any = SimpleNamespace(**{name: play.get(name) for name in resolver.KEYWORDS})
     for host in hosts:
-        if limited is not None and host.name not in limited:
+        if allowed_hosts is not None and host.name not in allowed_hosts:
             continue
         with contextlib.suppress(ProvisionError, TypeError, ValueError):
             variables = {**inventory.variables(host), **options.extra_vars}

@@ -70,7 +70,7 @@ NAMES = frozenset({*(name for names in _ALIASES.values() for name in names), *_A
 
 
 class Connection(NamedTuple):
-    """The target of a session, and its user if that is not the login user."""
+    """The target of a session, and the user to become, if any."""
 
     target: Target
     become: Become | None = None
@@ -91,13 +91,13 @@ def resolve(
 
     Parameters:
         host: The host's name in the inventory.
-        variables: Its variables, rendered.
+        variables: The host's variables, rendered.
         settings: The task's keywords, rendered.
         implicit: The inventory does not contain the host. Localhost is then this machine.
         find_plugin: Returns the connection plugin for connections other than SSH and local.
 
     Raises:
-        InventoryError: A value is wrong.
+        InventoryError: A value is invalid.
         PlaybookError: The type of connection or the become method is unknown.
     """
 
@@ -210,7 +210,7 @@ def _ssh(
 def _become(
     host: str, variable: Callable[[str], Any], settings: Settings, options: RunOptions
 ) -> Become | None:
-    """Return the user to change to with sudo or su, or None."""
+    """Return the user to become with sudo or su, or None."""
     become = variable("become")
     if become is None:
         become = settings.become
@@ -229,13 +229,13 @@ def _become(
             hint=did_you_mean(method, BECOME_METHODS) or "use sudo or su",
         )
     password = variable("become_password") or options.become_password
-    configured = options.connection_variables
+    defaults = options.connection_variables
     flags = variable("become_flags")
     if flags is None:
         flags = settings.become_flags
     if flags is None:
-        flags = configured.get("ansible_become_flags")
-    program = variable("become_exe") or settings.become_exe or configured.get("ansible_become_exe")
+        flags = defaults.get("ansible_become_flags")
+    program = variable("become_exe") or settings.become_exe or defaults.get("ansible_become_exe")
     program = str(program or "")
     return Become(
         str(user),

@@ -52,7 +52,7 @@ _FLAGS_WITH_VALUES = "BDEILOPQRSWbcemw"
 
 @dataclass(slots=True)
 class SshArguments:
-    """The fields of a ``Target`` that the options set; None for the others.
+    """The fields of a ``Target`` that ssh options set. The other fields are None or empty.
 
     Parameters:
         ssh_options: Lines for an SSH configuration file.
@@ -75,7 +75,7 @@ def parse(text: Any, variable: str) -> SshArguments:
     """Parse command-line options of ssh.
 
     Parameters:
-        variable: The variable that contains them, for error messages.
+        variable: The variable that contains the options, for error messages.
 
     Raises:
         InventoryError: An option is unknown, or has an invalid value.
@@ -86,8 +86,8 @@ def parse(text: Any, variable: str) -> SshArguments:
     except ValueError as error:
         raise InventoryError(f"{variable} cannot be read: {error}", at=at) from None
     arguments = SshArguments()
-    rest = iter(words)
-    for word in rest:
+    remaining_words = iter(words)
+    for word in remaining_words:
         flag, value = word[:2], word[2:]
         if (
             word[:1] == "-"
@@ -100,7 +100,7 @@ def parse(text: Any, variable: str) -> SshArguments:
             continue
         if flag not in ("-o", *_FLAGS) and flag[1:] not in tuple(_FLAGS_WITH_VALUES):
             raise InventoryError(f"{variable}: ssh has no option {word}", at=at)
-        value = value or next(rest, "")
+        value = value or next(remaining_words, "")
         if flag[1:] in tuple(_FLAGS_WITH_VALUES):
             arguments.unused += (flag,)
             continue

@@ -24,20 +24,20 @@ class Content:
     """The content of a file.
 
     Attributes:
-        sha1: Its SHA-1 in hexadecimal.
+        sha1: The SHA-1 digest in hexadecimal.
     """
 
-    __slots__ = ("__weakref__", "_md5sum", "_starting", "data", "sha1")
+    __slots__ = ("__weakref__", "_md5_lock", "_md5sum", "data", "sha1")
 
     def __init__(self, data: bytes) -> None:
         self.data = data
         self.sha1 = hashlib.sha1(data).hexdigest()
-        self._starting = threading.Lock()
+        self._md5_lock = threading.Lock()
         self._md5sum: Future[str | None] | None = None
 
     def md5sum(self) -> Future[str | None]:
-        """Start computing the MD5. The result is None where MD5 is forbidden."""
-        with self._starting:
+        """Start computing the MD5 digest. The result is None if the system forbids MD5."""
+        with self._md5_lock:
             if self._md5sum is None:
                 self._md5sum = Future()
                 threading.Thread(target=self._hash, args=(self._md5sum,), daemon=True).start()
@@ -51,7 +51,7 @@ class Content:
 
 
 class Contents:
-    """Returns the contents of files. Large ones are in memory only once.
+    """Returns the contents of files. Large files are kept in memory only once.
 
     Parameters:
         vault: Decrypts vault files.
@@ -60,7 +60,7 @@ class Contents:
     def __init__(self, vault: Any) -> None:
         self._vault = vault
         self._lock = threading.Lock()
-        self._large: WeakValueDictionary[tuple[object, ...], Content] = WeakValueDictionary()
+        self._large_files: WeakValueDictionary[tuple[object, ...], Content] = WeakValueDictionary()
 
     def get(self, path: Path, decrypt: bool, at: Location | None) -> Content:
         """Return a file's content. Raises TaskFailed or DataError."""
@@ -72,9 +72,9 @@ class Contents:
             return self._read(path, decrypt, at)
         key = (path, decrypt, stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns)
         with self._lock:
-            content = self._large.get(key)
+            content = self._large_files.get(key)
             if content is None:
-                content = self._large[key] = self._read(path, decrypt, at)
+                content = self._large_files[key] = self._read(path, decrypt, at)
         return content
 
     def _read(self, path: Path, decrypt: bool, at: Location | None) -> Content:

@@ -40,10 +40,10 @@ def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
     """Yield a folder and everything in it, sorted by name.
 
     Parameters:
-        follow: Treat links as what they point to.
+        follow: Follow symbolic links.
 
     Raises:
-        OSError: Something cannot be read.
+        OSError: A file or folder cannot be read.
     """
     yield Part(folder, below, "folder")
     with os.scandir(folder) as scan:  # takes a quarter of pathlib's time
@@ -70,7 +70,7 @@ class Tree:
         steps: Its parts in order, with small files combined.
 
     Raises:
-        OSError: Something cannot be read.
+        OSError: A file or folder cannot be read.
     """
 
     def __init__(self, folder: str, follow: bool) -> None:
@@ -81,20 +81,20 @@ class Tree:
 
 def _steps(parts: Sequence[Part]) -> Iterator[Step]:
     """Group consecutive small files into batches."""
-    small: list[Part] = []
+    batch: list[Part] = []
     size = 0
     for part in parts:
         is_small = part.kind == "file" and part.size <= MAX_INLINE_SIZE
-        if small and (not is_small or size + part.size > BATCH_SIZE):
-            yield tuple(small)
-            small, size = [], 0
+        if batch and (not is_small or size + part.size > BATCH_SIZE):
+            yield tuple(batch)
+            batch, size = [], 0
         if is_small:
-            small.append(part)
+            batch.append(part)
             size += part.size
         else:
             yield part
-    if small:
-        yield tuple(small)
+    if batch:
+        yield tuple(batch)
 
 
 class Batches:
@@ -111,7 +111,7 @@ class Batches:
     def get(
         self, files: tuple[Part, ...], decrypt: bool, read: Callable[[Part], Content]
     ) -> Sequence[Content]:
-        """Return the contents of files. Raises what ``read`` raises."""
+        """Return the contents of files. Errors from ``read`` are passed on."""
         with self._lock:
             batch = self._batches.pop((files, decrypt), None) or _Batch()
             self._batches[files, decrypt] = batch

@@ -43,11 +43,11 @@ def find(
         if directory is False and candidate.is_file():
             return candidate
     folders = list(dict.fromkeys(candidate.parent for candidate in candidates))
-    others = [entry.name for folder in folders if folder.is_dir() for entry in folder.iterdir()]
+    file_names = [entry.name for folder in folders if folder.is_dir() for entry in folder.iterdir()]
     raise TaskFailed(
         f"Could not find or access '{name}'",
         at=at,
-        hint=did_you_mean(path.name, others) or f"looked in: {', '.join(map(str, folders))}",
+        hint=did_you_mean(path.name, file_names) or f"looked in: {', '.join(map(str, folders))}",
     )
 
 

@@ -93,20 +93,20 @@ def result_of(name: str, report: Mapping[str, Any]) -> Result:
     Parameters:
         report: The agent's result with rc, module_stdout and module_stderr.
     """
-    printed, rest = _find_json(report["module_stdout"])
-    if printed is None:
+    raw_result, trailing_text = _find_json(report["module_stdout"])
+    if raw_result is None:
         return _failure_without_result(name, report)
     result: Result = {
         key: plain(value)
-        for key, value in printed.items()
+        for key, value in raw_result.items()
         if key != "invocation" and not str(key).startswith("_ansible_")
     }
     if "msg" not in result and isinstance(error := result.get("exception"), str) and error:
         result["msg"] = f"Task failed: Module failed: {error.strip().splitlines()[-1]}"
-    if rest:
+    if trailing_text:
         warnings = result.get("warnings")
         warnings = warnings if isinstance(warnings, list) else [warnings] if warnings else []
-        result["warnings"] = [*warnings, f"{name} also printed: {rest}"]
+        result["warnings"] = [*warnings, f"{name} also printed: {trailing_text}"]
     return result
 
 
@@ -156,14 +156,14 @@ def plain(value: Any) -> Any:
             for key, inner in value.items()
             if not str(key).startswith("_ansible_")  # ansible-core's own data
         }
-    rest = {key: plain(inner) for key, inner in value.items() if key not in (_TYPE, "event")}
+    fields = {key: plain(inner) for key, inner in value.items() if key not in (_TYPE, "event")}
     if kind == "DeprecationSummary":
-        origin = rest.get("deprecator") or {}
+        origin = fields.get("deprecator") or {}
         collection = ".".join(str(origin.get("resolved_name") or "").split(".")[:2])
-        return {"msg": _message(value), **rest, "collection_name": collection or None}
+        return {"msg": _message(value), **fields, "collection_name": collection or None}
     if "event" in value:
         return _message(value)
-    return rest.get("value", rest)
+    return fields.get("value", fields)
 
 
 def _message(summary: dict[str, Any]) -> str:

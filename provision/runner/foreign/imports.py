@@ -73,8 +73,8 @@ class Closure:
     def add(self, name: str) -> None:
         """Add a module, its packages and everything that they import.
 
-        Missing files are ignored, because an import may be optional. Python on the node reports
-        them otherwise.
+        Missing files are ignored, because an import may be optional. If it is required, Python on
+        the node reports the error.
         """
         words = name.split(".")
         if words[0] not in _ROOTS:
@@ -91,8 +91,8 @@ class Closure:
         parent = name if package else name.rpartition(".")[0]
         self.add(parent)
         try:
-            for other in imported(source, parent):
-                self.add(other)
+            for imported_name in imported(source, parent):
+                self.add(imported_name)
         except (SyntaxError, ValueError):
             return  # Python on the node reports the invalid source
 
@@ -143,9 +143,9 @@ class Closure:
         target, _ = follow_redirects(self.collections, "module_utils", old_name)
         if target == old_name:
             return
-        full = _python_name(target)
-        self.add_source(name, _ALIAS.format(target=full).encode())
-        self.add(full)
+        import_name = _python_name(target)
+        self.add_source(name, _ALIAS.format(target=import_name).encode())
+        self.add(import_name)
 
 
 def _python_name(target: str) -> str:

@@ -34,7 +34,7 @@ class PythonProgram:
     """A module written for Ansible's library.
 
     Parameters:
-        name: Its import name.
+        name: The module's import name.
     """
 
     name: str
@@ -46,20 +46,20 @@ class Executable:
     """A module that is a program: a script with an interpreter line, or a binary.
 
     Parameters:
-        interpreter: The words of its first line; none for a binary.
+        interpreter: The words of the interpreter line; empty for a binary.
     """
 
     content: bytes
     interpreter: tuple[str, ...]
 
     def with_params(self, params: Mapping[str, Any]) -> bytes:
-        """Return the program. Some contain a placeholder for their parameters."""
+        """Return the program, with the parameters in place of their placeholder if it has one."""
         if _JSON_ARGUMENTS not in self.content:
             return self.content
         return self.content.replace(_JSON_ARGUMENTS, json.dumps(params, default=str).encode())
 
     def arguments(self, params: Mapping[str, Any]) -> str:
-        """Return the content of its arguments file: JSON if it asks for that, else key=value."""
+        """Return the arguments file's content: JSON for binaries and WANT_JSON, else key=value."""
         if not self.interpreter or b"WANT_JSON" in self.content:
             return json.dumps(params, default=str)
         return " ".join(f"{key}={shlex.quote(str(value))}" for key, value in params.items())
@@ -90,23 +90,23 @@ def _read_program(
         content = path.read_bytes()
     except OSError as error:
         raise TaskFailed(f"cannot read the module {path}: {error.strerror}") from None
-    collection, short = split_name(name)
+    collection, short_name = split_name(name)
     if collection in BUILTIN:
-        full = f"ansible.modules.{short}"
+        import_name = f"ansible.modules.{short_name}"
     else:
-        full = f"ansible_collections.{collection}.plugins.modules.{short}"
+        import_name = f"ansible_collections.{collection}.plugins.modules.{short_name}"
     content = content.replace(_MODULE_COMMON_MARKER, _COMMON_IMPORT)
-    if uses_ansible(content, full.rpartition(".")[0]):
-        return PythonProgram(full, _pack(full, content, collections, utilities))
+    if uses_ansible(content, import_name.rpartition(".")[0]):
+        return PythonProgram(import_name, _pack(import_name, content, collections, utilities))
     if any(byte not in _TEXT for byte in content[:1024]):
         return Executable(content, ())
-    first = content.split(b"\n", 1)[0]
-    if not first.startswith(b"#!"):
+    first_line = content.split(b"\n", 1)[0]
+    if not first_line.startswith(b"#!"):
         raise TaskFailed(
             f"the module {path} has no interpreter line",
             hint="add a first line such as #!/usr/bin/python3",
         )
-    return Executable(content, tuple(os.fsdecode(first[2:]).split()))
+    return Executable(content, tuple(os.fsdecode(first_line[2:]).split()))
 
 
 def _pack(

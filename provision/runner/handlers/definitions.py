@@ -19,7 +19,7 @@ class Handlers:
     def __init__(self, nodes: Iterable[Node], name_of: Callable[[Task], str | None]) -> None:
         self.tasks: list[Task] = []
         self._name_of = name_of
-        self._notified: dict[str, Sequence[Task]] = {}
+        self._by_notification: dict[str, Sequence[Task]] = {}
         self.add(nodes)
 
     def add(self, nodes: Iterable[Node]) -> None:
@@ -29,16 +29,16 @@ class Handlers:
                 self.add(node.block)
             else:
                 self.tasks.append(node)
-        self._notified.clear()
+        self._by_notification.clear()
 
     def for_notification(self, notification: str) -> Sequence[Task]:
         """Return the handlers that a notification runs.
 
-        These are the handler of that name, and those that listen to it, one per name.
+        These are the handler with that name, and the handlers that listen to it (one per name).
         """
-        handlers = self._notified.get(notification)
+        handlers = self._by_notification.get(notification)
         if handlers is None:
-            handlers = self._notified[notification] = self._search(notification)
+            handlers = self._by_notification[notification] = self._search(notification)
         return handlers
 
     def names(self) -> list[str]:
@@ -79,5 +79,7 @@ def _qualified(handler: Task, names: Iterable[str]) -> list[str]:
     """Return the names as ``role : name``, with and without the role's collection."""
     if handler.role is None:
         return []
-    full = handler.role.name
-    return [f"{role} : {name}" for name in names for role in (full, full.rpartition(".")[2])]
+    full_name = handler.role.name
+    return [
+        f"{role} : {name}" for name in names for role in (full_name, full_name.rpartition(".")[2])
+    ]

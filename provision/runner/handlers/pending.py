@@ -16,7 +16,7 @@ from typing import Any
 from provision.playbook.model import Play
 
 Notifications = Mapping[int, list[str]]
-"""Names of handlers by the section of the play that notified them, counted from its end."""
+"""Handler names by the section that notified them. Sections count from the end of the play."""
 
 
 def play_key(play: Play) -> str:
@@ -78,14 +78,14 @@ class PendingHandlers:
         with suppress(OSError):
             if not self._pending:
                 file.unlink()
-                # Removes the folders that were made for the file. Others are not empty.
+                # Remove the folders that were created for the file, if they are empty.
                 for folder in list(file.parents)[:2]:
                     folder.rmdir()
                 return
-            new = file.with_name(f".{file.name}.{os.getpid()}")
-            with open(_open_private(new), "w", encoding="utf-8") as out:
-                out.writelines(_line(*key, names) for key, names in self._pending.items())
-            new.replace(file)
+            temporary_file = file.with_name(f".{file.name}.{os.getpid()}")
+            with open(_open_private(temporary_file), "w", encoding="utf-8") as stream:
+                stream.writelines(_line(*key, names) for key, names in self._pending.items())
+            temporary_file.replace(file)
 
     def _set(self, play: str, host: str, notifications: Notifications) -> None:
         if notifications:
@@ -97,8 +97,8 @@ class PendingHandlers:
         assert self._file is not None
         try:
             self._file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            with open(_open_private(self._file), "a", encoding="utf-8") as out:
-                out.write(line)
+            with open(_open_private(self._file), "a", encoding="utf-8") as stream:
+                stream.write(line)
         except OSError as error:
             self._writes = False
             self.write_error = f"{self._file}: {error.strerror}"

@@ -62,8 +62,8 @@ class Step:
     """The next task of a host.
 
     Parameters:
-        path: Its position. Equal positions of different hosts have equal paths.
-        extras: Variables of the includes around it, highest precedence first.
+        path: The task's position. Hosts at the same position have equal paths.
+        extras: Variables of the includes around the task, highest precedence first.
     """
 
     task: Task
@@ -74,7 +74,7 @@ class Step:
 
 @dataclass(slots=True)
 class _Frame:
-    """A list of tasks that a host is in: of a section, a block, an include or the handlers."""
+    """A host's position in one list of tasks: a section, a block, an include or the handlers."""
 
     nodes: Sequence[Node | Flush]
     path: Path
@@ -128,19 +128,19 @@ class Cursor:
     def following(self) -> Iterator[Step]:
         """Look ahead, and yield the steps after the next task as far as they are predictable.
 
-        They end where handlers may run, where a role is repeated, and where a block with a rescue
-        or an always ends. The caller must stop at a step that fails or includes tasks.
+        Iteration stops where handlers may run, where a role is repeated, and at the end of a block
+        with ``rescue`` or ``always``. The caller must stop at a step that fails or includes tasks.
         """
-        ahead = _Lookahead(self.sections, self.handlers, self.runs)
-        ahead._stack = [replace(frame) for frame in self._stack]
-        ahead._section = len(self.sections)
+        lookahead = _Lookahead(self.sections, self.handlers, self.runs)
+        lookahead._stack = [replace(frame) for frame in self._stack]
+        lookahead._section = len(self.sections)
         if self._stack and not self._stack[-1].handlers:
-            ahead.advance()
-            while (step := ahead.peek()) is not None:
+            lookahead.advance()
+            while (step := lookahead.peek()) is not None:
                 if step.task.role is not None and step.task.role.repeated:
                     return  # whether it runs depends on the earlier use
                 yield step
-                ahead.advance()
+                lookahead.advance()
 
     def advance(self) -> None:
         """Move past the task that ``peek`` returned."""
@@ -198,7 +198,7 @@ class Cursor:
         )
 
     def fail(self) -> None:
-        """Move to the nearest rescue or always after a failure, or out of the play."""
+        """Move to the nearest ``rescue`` or ``always`` after a failure, or leave the play."""
         step, self._step = self._step, None
         while self._stack:
             frame = self._stack.pop()
@@ -219,7 +219,7 @@ class Cursor:
         self.failed = True
 
     def clear_failure(self) -> None:
-        """Forget that the host has failed. In an ``always`` it continues after the block."""
+        """Forget that the host has failed. A host in ``always`` continues after the block."""
         self.failed = False
         for frame in self._stack:
             frame.failing = False

@@ -1,4 +1,4 @@
-"""Keywords of a play that are templates. They see only variables that all hosts share."""
+"""Render the keywords of a play. Their templates see only variables that all hosts share."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def render_keywords(
 
     Raises:
         TemplateError: A template fails, for example because it uses variables of hosts.
-        PlaybookError: A keyword cannot have the value that its template gives.
+        PlaybookError: A template renders to a value that is invalid for its keyword.
     """
     templates = {name: getattr(play, name) for name in _RENDERED_KEYWORDS}
     templates = {name: value for name, value in templates.items() if _contains_template(value)}
@@ -45,7 +45,7 @@ def render_keywords(
         value = templar.render(
             list(template) if isinstance(template, tuple) else template, scope, at=at
         )
-        if name == "name" and not isinstance(value, str):  # the hosts of a play without a name
+        if name == "name" and not isinstance(value, str):  # an unnamed play is named by its hosts
             value = str(value)
         if name == "hosts" and (value is None or value is OMIT or value == []):
             keywords[name] = []  # unlike a literal, a template may be empty, as a group can be

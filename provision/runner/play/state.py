@@ -34,7 +34,7 @@ class PlayState:
         cursors: The position of each host of the batch.
         gather_facts: The task that gathers facts, if the play has one.
         ended: The play runs no more tasks (``meta: end_play``).
-        ends_run: No other play runs either.
+        ends_run: The run ends after this play.
         constant_args: The validated arguments of tasks without templates.
     """
 
@@ -89,7 +89,7 @@ class PlayState:
         """
         run = self.run
         collected = run.collected(host)
-        exported_vars, exported_defaults = self._export()
+        exported_vars, exported_defaults = self._exported_role_layers()
         task_vars: tuple[Any, ...] = ()
         role_params: tuple[Any, ...] = ()
         role_vars: tuple[Any, ...] = ()
@@ -159,7 +159,7 @@ class PlayState:
     # roles
 
     def _layers_of(self, role: Role) -> tuple[Any, ...]:
-        """Return what only the tasks of a role see: magic, parameters, vars and defaults."""
+        """Return the layers that only a role's tasks see: magic, parameters, vars and defaults."""
         layers = self._role_layers.get(id(role))
         if layers is None:
             chain = (role, *reversed(role.parents))
@@ -176,7 +176,7 @@ class PlayState:
             )
         return layers
 
-    def _export(self) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
+    def _exported_role_layers(self) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         """Return the role vars and defaults that are visible to all tasks of the play."""
         if self._exported_layers is None:
             last_first = self._roles[::-1]
@@ -188,17 +188,17 @@ class PlayState:
 
     def add_role_names(self, roles: Sequence[Role]) -> None:
         """Add included roles to ``ansible_role_names`` and similar variables."""
-        new = [role for role in roles if role not in self._named_roles]
-        if new:
-            self._named_roles += new
+        new_roles = [role for role in roles if role not in self._named_roles]
+        if new_roles:
+            self._named_roles += new_roles
             self.magic.update(magic.role_name_variables(self._named_roles))
 
     def add_roles(self, roles: Sequence[Role], handlers: Sequence[Node]) -> None:
         """Make the variables of these roles visible to all tasks, and add the handlers."""
         self.add_role_names(roles)
-        new = [role for role in roles if role not in self._roles]
-        if new:
-            self._roles += new
+        new_roles = [role for role in roles if role not in self._roles]
+        if new_roles:
+            self._roles += new_roles
             self._exported_layers = None
         if handlers:
             self.handlers.add(handlers)
@@ -272,7 +272,7 @@ class PlayState:
                 hosts.remove(host)
 
     def add_host_name(self, host: str) -> None:
-        """Add a host of ``add_host`` to ``ansible_play_hosts``. It does not run the play."""
+        """List a host from ``add_host`` in ``ansible_play_hosts``, but run no tasks on it."""
         self.hosts.append(host)
         self._active.append(host)
 

@@ -15,7 +15,7 @@ _INCLUDES = ("include_role", "include_tasks")
 
 
 def names_of(tags: Iterable[Any], render: Callable[[Any], Any]) -> list[str]:
-    """Return a task's tags. A template may give one tag, a list, or several with commas."""
+    """Return a task's tags. A template may give one tag, a list, or comma-separated tags."""
     names: list[str] = []
     for tag in tags:
         if not is_template(tag):  # the loader has split it already
@@ -33,21 +33,21 @@ def are_selected(tags: Iterable[str], only: Sequence[str], skip: Sequence[str]) 
     ``never`` runs only if the options select one of its tags by name. ``all``, ``tagged`` and
     ``untagged`` stand for the tasks that they describe.
     """
-    own = set(tags) or {"untagged"}
-    selected = set(only) or {"all"}
-    ordinary = "never" not in own
-    tagged = "untagged" not in own
+    task_tags = set(tags) or {"untagged"}
+    selected_tags = set(only) or {"all"}
+    runs_by_default = "never" not in task_tags
+    is_tagged = "untagged" not in task_tags
     if not (
-        own & selected
-        or "always" in own
-        or (ordinary and "all" in selected)
-        or (ordinary and "tagged" in selected and tagged)
+        task_tags & selected_tags
+        or "always" in task_tags
+        or (runs_by_default and "all" in selected_tags)
+        or (runs_by_default and "tagged" in selected_tags and is_tagged)
     ):
         return False
-    skipped = set(skip)
-    if own & skipped or ("tagged" in skipped and tagged):
+    skipped_tags = set(skip)
+    if task_tags & skipped_tags or ("tagged" in skipped_tags and is_tagged):
         return False
-    return "all" not in skipped or "always" in own
+    return "all" not in skipped_tags or "always" in task_tags
 
 
 def warn_of_unknown_tags(
@@ -76,12 +76,16 @@ def warn_of_unknown_tags(
     for task in tasks:
         if task.action in _INCLUDES and are_selected(map(str, task.settings.tags), only, skip):
             return
-    own = sorted(valid_tags - _SPECIAL_TAGS)
-    others = f"there are {', '.join(own)}" if own else "no task of these playbooks has tags"
+    playbook_tags = sorted(valid_tags - _SPECIAL_TAGS)
+    default_hint = (
+        f"there are {', '.join(playbook_tags)}"
+        if playbook_tags
+        else "no task of these playbooks has tags"
+    )
     for option, option_tags in (("--tags", only), ("--skip-tags", skip)):
         for tag in option_tags:
             if tag not in valid_tags:
-                hint = did_you_mean(tag, valid_tags) or others
+                hint = did_you_mean(tag, valid_tags) or default_hint
                 warn(f"{option}: no task has the tag '{tag}'; {hint}")
 
 

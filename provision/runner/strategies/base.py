@@ -177,7 +177,7 @@ class Strategy(ABC):
     # one task on several hosts
 
     def is_confirmed(self, step: Step, host: str) -> bool:
-        """Return whether the user wants to run a task, if ``--step`` asks."""
+        """Return whether to run a task. With ``--step``, ask the user."""
         confirm = self.run.confirm_task
         if confirm is None or step.task.action == "meta":
             return True
@@ -225,7 +225,7 @@ class Strategy(ABC):
             )
 
     def runs_once(self, step: Step, host: str) -> bool:
-        """Return whether the first host runs a task for all."""
+        """Return whether the first host runs a task on behalf of all hosts."""
         task = step.task
         if task.action in RUN_ONCE_ACTIONS:
             return True
@@ -307,7 +307,7 @@ def _without_secrets(task: Task) -> Task:
 
 
 def _count(tally: Tally, outcome: Outcome, rescued: bool) -> None:
-    """Add an outcome to a host's line in the recap, as Ansible counts."""
+    """Add an outcome to a host's line in the recap, in the same way as Ansible."""
     status = outcome.status
     if status is Status.SKIPPED:
         tally.skipped += 1

@@ -36,48 +36,50 @@ class Linear(Strategy):
                     self.remove_if_failed(host)
             if not steps:
                 return
-            first = min(steps.values(), key=lambda step: step.path)
+            first_step = min(steps.values(), key=lambda step: step.path)
             self._run_on_all(
                 {
                     host: step
                     for host, step in steps.items()
-                    if step.path == first.path and step.task is first.task
+                    if step.path == first_step.path and step.task is first_step.task
                 }
             )
 
     def _run_on_all(self, steps: dict[str, Step]) -> None:
         """Run one task on all hosts that have reached it."""
         hosts = list(steps)
-        first = hosts[0]
-        step = steps[first]
-        if not self.is_confirmed(step, first):
+        first_host = hosts[0]
+        step = steps[first_host]
+        if not self.is_confirmed(step, first_host):
             for host in hosts:
                 self.play.cursors[host].advance()
             return
         try:
-            once = self.runs_once(step, first)
+            once = self.runs_once(step, first_host)
             fatal = step.task.settings.any_errors_fatal
             fatal = self.run.options.any_errors_fatal if fatal is None else fatal
-            fatal = once or self.render_bool(step, first, fatal)
+            fatal = once or self.render_bool(step, first_host, fatal)
         except (ProvisionError, ValueError) as error:
-            self.publish_start(step, first, hosts)
+            self.publish_start(step, first_host, hosts)
             for host in hosts:
                 self.fail_with(host, steps[host], error)
             return
-        throttle = self.throttle(step, first)
-        running = hosts[:1] if once else hosts
-        self.publish_start(step, first, running)
-        outcomes = self._outcomes(steps, running, throttle)
+        throttle = self.throttle(step, first_host)
+        running_hosts = hosts[:1] if once else hosts
+        self.publish_start(step, first_host, running_hosts)
+        outcomes = self._outcomes(steps, running_hosts, throttle)
         self.publish_included(step, outcomes)
         if once:
-            self._share(steps, outcomes[first])
+            self._share(steps, outcomes[first_host])
         else:
             for host in hosts:
                 self.settle(host, steps[host], outcomes[host])
-        failed = [host for host, outcome in outcomes.items() if outcome.failed]
-        lost = [host for host, outcome in outcomes.items() if outcome.unreachable]
-        if fatal and (failed or lost):
-            self._fail_others([*lost, *(hosts if once and failed else failed)])
+        failed_hosts = [host for host, outcome in outcomes.items() if outcome.failed]
+        unreachable_hosts = [host for host, outcome in outcomes.items() if outcome.unreachable]
+        if fatal and (failed_hosts or unreachable_hosts):
+            self._fail_others(
+                [*unreachable_hosts, *(hosts if once and failed_hosts else failed_hosts)]
+            )
         self._apply_max_fail_percentage()
 
     def _outcomes(
@@ -103,11 +105,11 @@ class Linear(Strategy):
 
     def _share(self, steps: dict[str, Step], outcome: Outcome) -> None:
         """Apply the outcome of the first host to all hosts (``run_once``)."""
-        first, *others = steps
-        task = steps[first].task
+        first_host, *other_hosts = steps
+        task = steps[first_host].task
         if not outcome.unreachable:
             for host in self.play.reachable():
-                if host == first:
+                if host == first_host:
                     continue
                 # Only run_once registers the result of add_host and pause for all hosts.
                 if task.register and (
@@ -115,20 +117,20 @@ class Linear(Strategy):
                 ):
                     self.register(host, task, outcome)
                 for update in outcome.updates:
-                    if update.host == first:
+                    if update.host == first_host:
                         update.apply(self.run.collected(host))
-            for host in others:
+            for host in other_hosts:
                 if outcome.failed:
                     self.fail(host, steps[host], outcome)
                 else:  # only the first host gets included tasks, as in Ansible
                     self.play.cursors[host].advance()
-        self.settle(first, steps[first], outcome)
+        self.settle(first_host, steps[first_host], outcome)
 
     def _fail_others(self, already_failed: list[str]) -> None:
-        """Make all other hosts fail (``any_errors_fatal``), each with its rescue and always."""
+        """Fail all other hosts (``any_errors_fatal``). Their rescue and always still run."""
         for host in self.play.reachable():
             if host not in already_failed:
-                self.run.failed.add(host)  # later plays leave it out even after a rescue
+                self.run.failed.add(host)  # later plays skip the host even after a rescue
                 self.fail(host)
 
     def _apply_max_fail_percentage(self) -> None:
@@ -138,8 +140,8 @@ class Linear(Strategy):
             return
         for cursor in self.play.cursors.values():
             cursor.peek()  # moves the cursor out of a finished `always` section
-        lost = sum(cursor.is_lost for cursor in self.play.cursors.values())
-        if lost * 100 > float(limit) * self.play.batch_size:
+        failed_count = sum(cursor.is_lost for cursor in self.play.cursors.values())
+        if failed_count * 100 > float(limit) * self.play.batch_size:
             self.run.failed.update(self.play.reachable())
             self.play.ended = self.play.ends_run = True
 

@@ -53,7 +53,7 @@ _CROSS_HOST_VARIABLES = frozenset(
 """Variables that other hosts change."""
 _IMPLICIT_VARIABLES = resolver.NAMES | {OPEN_FILES_VARIABLE}
 """Variables that affect a task even if it does not name them."""
-_UNSET = ("any_errors_fatal", "run_once", "throttle", "delegate_to")
+_EXCLUDED_KEYWORDS = ("any_errors_fatal", "run_once", "throttle", "delegate_to")
 """Keywords that a task sent early must not have."""
 _CONSTANT_KEYWORDS = ("check_mode", "diff", "no_log", "timeout")
 """Keywords that must not be templates."""
@@ -67,7 +67,7 @@ class _Sent(NamedTuple):
     """A task whose turn has not come yet.
 
     Parameters:
-        context: Its call, which has been sent; None if the task will be skipped.
+        context: The task's call, which has been sent; None if the task will be skipped.
     """
 
     executor: TaskExecutor
@@ -83,7 +83,7 @@ class Pipeline:
         self._suitable: dict[int, bool] = {}
         self._names: dict[int, frozenset[str] | None] = {}
         options = play.run.options
-        # With these, one host's result or the user decides which tasks the other hosts run.
+        # With these options, one host's result or the user decides which tasks the other hosts run.
         self._enabled = (
             play.play.max_fail_percentage is None
             and not options.any_errors_fatal
@@ -146,7 +146,7 @@ class Pipeline:
                     stack.enter_context(session.together())
                 if task.register:
                     pending.add(task.register)
-                if self._decides_on_next(executor):
+                if self._must_await_result(executor):
                     break
         return sent
 
@@ -161,7 +161,7 @@ class Pipeline:
                 and task.until is None
                 and task.retries is None
                 and task.async_ is None
-                and all(getattr(settings, name) in (None, False) for name in _UNSET)
+                and all(getattr(settings, name) in (None, False) for name in _EXCLUDED_KEYWORDS)
                 and not any(is_template(getattr(settings, name)) for name in _CONSTANT_KEYWORDS)
             )
         return suitable
@@ -177,10 +177,10 @@ class Pipeline:
             values = [task.args, settings.environment, settings.module_defaults]
             self._names[task.id] = names_used([*values, settings.become_user], settings.when)
         _check_names(self._names[task.id], executor.scope, pending)
-        connection = names_used(layers.among(_IMPLICIT_VARIABLES))
-        _check_names(connection, executor.scope, pending)
+        implicit_names = names_used(layers.among(_IMPLICIT_VARIABLES))
+        _check_names(implicit_names, executor.scope, pending)
 
-    def _decides_on_next(self, executor: TaskExecutor) -> bool:
+    def _must_await_result(self, executor: TaskExecutor) -> bool:
         """Return whether the controller must process a task's result before sending the next."""
         task, handlers = executor.task, self._play.handlers
         return (
@@ -196,8 +196,8 @@ def _check_names(names: frozenset[str] | None, scope: Scope, pending: set[str]) 
     if names is None:
         raise _MustWait
     for name in names:
-        used = scope.uses(name) if name in scope else ()
-        if name in pending or used is None or not pending.isdisjoint(used):
+        dependencies = scope.uses(name) if name in scope else ()
+        if name in pending or dependencies is None or not pending.isdisjoint(dependencies):
             raise _MustWait
 
 

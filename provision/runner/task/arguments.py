@@ -25,9 +25,9 @@ def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> 
     """
     if isinstance(spec, ForeignSpec) and spec.refusal:  # the task fails for that reason
         return {}
-    constant = play.constant_args.get(task)
-    if constant is not None:
-        return dict(constant)
+    cached_args = play.constant_args.get(task)
+    if cached_args is not None:
+        return dict(cached_args)
     sources = _sources(task.args, spec)
     if task.settings.module_defaults == () and len(sources) == 1 and not is_template(task.args):
         args = _validate(task, spec, dict(task.args or {}), play)
@@ -62,7 +62,7 @@ def _render(source: Any, scope: Scope, templar: Templar, task: Task) -> Any:
         return templar.render(source, scope, at=task.at)
     rendered = {}
     for name, template in source.items():
-        if name == "that" and task.action == "assert":  # it evaluates one condition at a time
+        if name == "that" and task.action == "assert":  # assert evaluates each condition itself
             rendered[name] = template
             continue
         try:
@@ -76,7 +76,7 @@ def _render(source: Any, scope: Scope, templar: Templar, task: Task) -> Any:
 
 
 def _sources(args: Any, spec: Spec) -> list[Any]:
-    """Return the templates that render to mappings, then the named arguments, which win."""
+    """Return the templates that render to mappings, then the named arguments that override them."""
     if not isinstance(args, dict):
         return [args]
     keys = (ARGS_TEMPLATE,) if spec.free_form else (ARGS_TEMPLATE, RAW_PARAMS)
@@ -90,13 +90,15 @@ def _validate(task: Task, spec: Spec, arguments: dict[str, Any], play: PlayState
     """Validate arguments. Some actions, such as set_fact, accept additional names."""
     if task.action == "assert" and arguments.get("that", "") is None:
         arguments["that"] = ""  # The condition is empty, not missing.
-    additional: dict[str, Any] = {}
+    extra_args: dict[str, Any] = {}
     if play.run.catalog.is_open_ended(spec):
-        declared = {name for param in spec.params for name in (param.name, *param.aliases)}
-        additional = {name: value for name, value in arguments.items() if name not in declared}
-        arguments = {name: value for name, value in arguments.items() if name in declared}
+        declared_names = {name for param in spec.params for name in (param.name, *param.aliases)}
+        extra_args = {
+            name: value for name, value in arguments.items() if name not in declared_names
+        }
+        arguments = {name: value for name, value in arguments.items() if name in declared_names}
     try:
-        return {**additional, **spec.validate(arguments)}
+        return {**extra_args, **spec.validate(arguments)}
     except ArgumentError as error:
         at = location_of(task.args.get(error.param)) if isinstance(task.args, dict) else None
         message = error.message.removeprefix(f"{spec.name}: ")
@@ -111,7 +113,7 @@ def environment_of(
     *,
     skip_facts: bool = False,
 ) -> dict[str, str]:
-    """Return the environment variables of a task. Those nearest to the task win.
+    """Return the environment variables of a task. Those nearest to the task take precedence.
 
     Parameters:
         warn: Receives a message about each entry that is ignored because it is not a mapping.
@@ -119,7 +121,7 @@ def environment_of(
     """
     environment: dict[str, str] = {}
     entries = list(settings.environment)
-    if skip_facts:  # one entry per variable, so that the others stay
+    if skip_facts:  # split the entries, so that an undefined variable drops only itself
         entries = [
             part
             for entry in entries

@@ -66,10 +66,10 @@ def _guesses_used(task: Task, scope: Scope, collected: CollectedVariables) -> se
     templates = [condition for condition in conditions if is_template(condition)]
     expressions = [condition for condition in conditions if not is_template(condition)]
     values = [task.args, task.settings.environment, task.settings.delegate_to, loop, templates]
-    direct = names_used(values, expressions)
-    if direct is None:
+    direct_names = names_used(values, expressions)
+    if direct_names is None:
         return set()
-    names = set(direct)
-    for name in direct:
+    names = set(direct_names)
+    for name in direct_names:
         names |= scope.uses(name) or frozenset()
     return names & collected.guessed

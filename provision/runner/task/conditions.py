@@ -41,7 +41,7 @@ def apply_result_conditions(task: Task, result: Result, scope: Scope, templar: T
 
 
 def needs_no_retry(task: Task, result: Result, scope: Scope, templar: Templar) -> bool:
-    """Return whether ``until`` is true, or the task succeeded without one. Raises TemplateError."""
+    """Return whether ``until`` is true or, if unset, the task succeeded. Raises TemplateError."""
     if not task.until:
         return not result.get("failed")
     return _all_true(task, task.until, result, scope, templar)

@@ -19,7 +19,7 @@ class Delegate(NamedTuple):
 
     Parameters:
         layers: The delegate's variables as written. They determine how to connect.
-        scope: The same, rendered.
+        scope: The same variables, rendered on use.
     """
 
     name: str
@@ -55,11 +55,11 @@ def find_delegate(
 
 def connection_variables(layers: Layers, delegate: Delegate) -> dict[str, Any]:
     """Return the delegate's connection variables, except those set for the original host."""
-    *above, defaults = layers.layers
+    *higher_layers, defaults = layers.layers
     variables = {
         name: delegate.scope[name]
         for name in defaults
-        if not any(name in layer for layer in above) and name in delegate.scope
+        if not any(name in layer for layer in higher_layers) and name in delegate.scope
     }
     if "ansible_host" in variables and not any(
         "ansible_host" in layer for layer in delegate.layers.layers[:-1]

@@ -1,4 +1,4 @@
-"""One task on one host: its loop, its attempts, and how it ends."""
+"""Run one task on one host, including its loop and its retries."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ class TaskExecutor:
         self._run = play.run
         self._templar = play.run.templar
         self._censor = self.preparation.censor
-        self._updated: dict[str, Any] = {}
+        self._updated_variables: dict[str, Any] = {}
         self._ignore_errors = True
         self._ignore_unreachable = True
 
@@ -282,7 +282,7 @@ class TaskExecutor:
         return action(context) if action else context.call(self.task.action, context.args)
 
     def _collect_variables(self, result: Result, context: TaskContext) -> None:
-        """Note the variables that a result sets. The rest of the task sees them at once."""
+        """Record the variables that a result sets. The rest of the task sees them at once."""
         task = self.task
         host = self.host
         if self.preparation.delegate is not None and render_bool(
@@ -306,8 +306,8 @@ class TaskExecutor:
         variables = update.for_task(self.scope.raw("ansible_facts") or {}, is_defined)
         context.scope = context.scope.child(variables)
         if task.loop is not None:
-            self._updated.update(variables)
-            self.scope = self.preparation.scope.child(dict(self._updated))
+            self._updated_variables.update(variables)
+            self.scope = self.preparation.scope.child(dict(self._updated_variables))
 
     # keywords
 

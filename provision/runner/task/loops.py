@@ -46,7 +46,7 @@ class Item:
     registered: dict[str, Any]
 
     def label(self, templar: Templar, scope: Scope) -> Any:
-        """Return the item's text in the output. Raises TemplateError."""
+        """Return the text that the output shows for the item. Raises TemplateError."""
         if self.loop.label is None:
             return self.variables[self.loop.loop_var]
         return templar.render(self.loop.label, scope)
@@ -106,8 +106,8 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
     names = names_used(values, settings.when)
     if names is None or task.register in names:
         return False
-    indirect = [scope.uses(name) for name in names]
-    return all(used is not None and task.register not in used for used in indirect)
+    dependencies = [scope.uses(name) for name in names]
+    return all(used is not None and task.register not in used for used in dependencies)
 
 
 def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[Any]:

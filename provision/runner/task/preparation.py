@@ -85,10 +85,10 @@ class TaskPreparation:
 
         Parameters:
             item: The variables of the loop's item.
-            args: The arguments of the previous attempt, because they are only rendered once.
+            args: The arguments of the previous attempt, which are reused instead of rendered again.
 
         Raises:
-            TaskFailed, TemplateError: A keyword or an argument is wrong.
+            TaskFailed, TemplateError: A keyword or an argument is invalid.
         """
         task, settings, options = self.task, self.task.settings, self._run.options
         for error in settings.keyword_errors:
@@ -146,8 +146,8 @@ class TaskPreparation:
         name, layers, variables = self._host, self.layers, scope
         if self.delegate is not None:
             name, layers, variables = self.delegate
-        written = layers.among(NAMES)
-        return self._run.connections.get(name, self.task.settings, written, variables, scope)
+        raw_variables = layers.among(NAMES)
+        return self._run.connections.get(name, self.task.settings, raw_variables, variables, scope)
 
     def false_condition(self, scope: Scope) -> Any:
         """Return the first condition of ``when`` that is false, or None. Raises TemplateError."""
@@ -169,7 +169,7 @@ class TaskPreparation:
         return limit or None
 
     def _open_files_limit(self, scope: Scope) -> int:
-        """Return the module's soft limit of open files, or 0 to keep that of the node."""
+        """Return the module's soft limit on open files, or 0 to keep the node's limit."""
         default = self._run.options.open_files_limit
         if OPEN_FILES_VARIABLE not in self.layers or (value := scope[OPEN_FILES_VARIABLE]) is OMIT:
             return default

@@ -20,7 +20,7 @@ class CollectedVariables:
 
     Parameters:
         host: The host's name in the cache.
-        cache: Has facts of earlier runs, and receives all changes.
+        cache: Provides the facts of earlier runs, and receives all changes.
 
     Attributes:
         assigned: Variables of set_fact and register.
@@ -58,26 +58,28 @@ class CollectedVariables:
         """Add facts as modules return them, with or without the prefix ``ansible_``.
 
         Returns:
-            The names that are in ``ansible_facts`` only, because a node must not set variables of
+            The names that are in ``ansible_facts`` only, because a node must not set variables with
             these names.
         """
-        refused = []
+        refused_names = []
         for name, value in facts.items():
             self.facts[name.removeprefix(_PREFIX) if name != "ansible_local" else name] = value
             if is_reserved(name):
-                refused.append(name)
+                refused_names.append(name)
             elif name.startswith(_PREFIX):
                 self.injected[name] = value
             else:
                 self.unprefixed[name] = value
         if self._cache is not None:
             self._cache.write(self._host, self._named_facts())
-        return refused
+        return refused_names
 
     def _named_facts(self) -> dict[str, Any]:
         """Return all facts by the names that modules gave them."""
-        bare = {*self.unprefixed, "ansible_local"}
-        facts = {n if n in bare else _PREFIX + n: value for n, value in self.facts.items()}
+        unprefixed_names = {*self.unprefixed, "ansible_local"}
+        facts = {
+            n if n in unprefixed_names else _PREFIX + n: value for n, value in self.facts.items()
+        }
         return {**facts, _GATHERED_KEY: self.has_gathered}
 
     def clear_facts(self) -> None:
@@ -99,7 +101,7 @@ class VariableUpdate(NamedTuple):
 
     Parameters:
         host: The host that gets them. With ``delegate_facts`` that is the delegate.
-        action: The task's action, which decides on the precedence.
+        action: The task's action, which determines the precedence.
         facts: The result's ``ansible_facts``.
         cacheable: ``set_fact`` sets them as facts too.
     """
@@ -136,8 +138,10 @@ class VariableUpdate(NamedTuple):
         collected = CollectedVariables()
         collected.facts.update(known_facts)
         collected.add_facts(self.facts)
-        new = {name: v for name, v in collected.unprefixed.items() if not is_defined(name)}
-        return {**new, **collected.injected}
+        new_variables = {
+            name: v for name, v in collected.unprefixed.items() if not is_defined(name)
+        }
+        return {**new_variables, **collected.injected}
 
 
 def update_of(
@@ -145,8 +149,8 @@ def update_of(
 ) -> VariableUpdate | None:
     """Return the variables that a result sets on a host, or None.
 
-    Facts count only if the module is declared to return facts. Others were added by the node, and
-    could reach other hosts through ``run_once`` and ``delegate_to``.
+    Facts count only if the module is declared to return facts. Any other facts were injected by
+    the node, and could reach other hosts through ``run_once`` and ``delegate_to``.
     """
     facts = result.get("ansible_facts")
     if not facts or not isinstance(facts, dict):

@@ -9,7 +9,7 @@ from provision.inventory.model import merge_variables
 
 
 class Layers(Mapping[str, Any]):
-    """Several mappings as one. The first mapping that contains a name provides its value.
+    """A combined view of several mappings. The first one that contains a name provides its value.
 
     Later changes to the mappings are visible.
 

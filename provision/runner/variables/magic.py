@@ -54,7 +54,7 @@ class HostVars(Mapping[str, Any]):
 
 
 def settings(options: RunOptions) -> dict[str, Any]:
-    """Return the settings of a run by Ansible's names, for the lookup ``config``."""
+    """Return the settings of a run under their names in Ansible, for the ``config`` lookup."""
     return {
         "DEFAULT_BECOME": options.become,
         "DEFAULT_BECOME_METHOD": options.become_method or "sudo",
@@ -94,7 +94,7 @@ def run_variables(options: RunOptions, inventory_sources: list[str]) -> dict[str
 
 
 def inventory_paths(host: Host) -> dict[str, Any]:
-    """Return the file that first names a host, and its folder. A list of hosts has no folder."""
+    """Return the file that first names a host, and its folder (None for an inline host list)."""
     source = host.source
     if source is None or not Path(source).exists():
         return {"inventory_file": source, "inventory_dir": None}
@@ -113,7 +113,7 @@ def connection_defaults(
     """Return defaults for a task's connection variables. All other variables take precedence.
 
     Parameters:
-        inventory_variables: The host's variables, which may have the older names.
+        inventory_variables: The host's variables, which may use the older ``ansible_ssh_*`` names.
         implicit: The inventory does not contain the host.
     """
     address = "127.0.0.1" if implicit and host in LOCAL_NAMES else host
@@ -130,14 +130,14 @@ def role_name_variables(roles: Sequence[Role]) -> dict[str, Any]:
     """Return the names of a play's roles, and of the roles that these depend on."""
     # A role is a dependency if it has a parent that did not include or import it.
     dependencies = [role.name for role in roles if len(role.parents) > len(role.includers)]
-    named = list(
+    direct_roles = list(
         dict.fromkeys(role.name for role in roles if len(role.parents) == len(role.includers))
     )
     return {
-        "ansible_role_names": list(dict.fromkeys([*dependencies, *named])),
-        "ansible_play_role_names": named,
+        "ansible_role_names": list(dict.fromkeys([*dependencies, *direct_roles])),
+        "ansible_play_role_names": direct_roles,
         "ansible_dependent_role_names": list(dict.fromkeys(dependencies)),
-        "role_names": named,
+        "role_names": direct_roles,
     }
 
 

@@ -20,13 +20,13 @@ _Layers = tuple[Mapping[str, Any], ...]
 class VarsFiles:
     """The variables of a play's files by host, because file names can contain variables.
 
-    A file whose name contains a fact is read once the fact is known. A missing file is read once it
-    exists.
+    A file whose name contains a fact is read as soon as the fact is known. A missing file is read
+    as soon as it exists.
 
     Parameters:
         directory: The playbook's directory.
         scope: Returns the variables of a host, with which the names are rendered.
-        warn: Called once for each entry without a file.
+        warn: Called once for each entry whose file is missing.
     """
 
     def __init__(
@@ -101,10 +101,10 @@ class VarsFiles:
                 return load_variables(path, self._templar.vault)
             missing_names.append(str(text))
         at = location_of(names[0]) or self._play.at
-        missing = missing_vars_file(missing_names, self._directory, at)
-        if missing.message not in self._missing:
-            self._missing.add(missing.message)
-            self._warn(f"{missing.message}; {missing.hint}", missing.at)
+        error = missing_vars_file(missing_names, self._directory, at)
+        if error.message not in self._missing:
+            self._missing.add(error.message)
+            self._warn(f"{error.message}; {error.hint}", error.at)
         return None
 
 

@@ -36,7 +36,7 @@ class VarsPlugins:
             )
         enabled = import_module("ansible.constants").VARIABLE_PLUGINS_ENABLED
         plugins = {
-            plugin.ansible_name: plugin for plugin in loader.all() if _is_on(plugin, enabled)
+            plugin.ansible_name: plugin for plugin in loader.all() if _is_enabled(plugin, enabled)
         }
         for name in enabled:
             if plugin := loader.get(name):
@@ -64,7 +64,7 @@ class VarsPlugins:
 
 
 def _file_loader(vault: Vault | None) -> Any:
-    """Return ansible-core's reader of files, with the vault passwords."""
+    """Return ansible-core's file loader, configured with the vault passwords."""
     loader = import_module("ansible.parsing.dataloader").DataLoader()
     if vault is not None:
         api = import_module("ansible.parsing.vault")
@@ -87,7 +87,7 @@ def _convert(value: Any) -> Any:
     return trust(without_marks(value)) if is_trusted else without_marks(value)
 
 
-def _is_on(plugin: Any, enabled: list[str]) -> bool:
+def _is_enabled(plugin: Any, enabled: list[str]) -> bool:
     """Return whether a plugin is enabled. Most are enabled by default."""
-    older = getattr(plugin, "REQUIRES_WHITELIST", False)
-    return not getattr(plugin, "REQUIRES_ENABLED", older) or plugin.ansible_name in enabled
+    legacy_setting = getattr(plugin, "REQUIRES_WHITELIST", False)
+    return not getattr(plugin, "REQUIRES_ENABLED", legacy_setting) or plugin.ansible_name in enabled

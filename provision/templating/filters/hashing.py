@@ -12,9 +12,8 @@ from provision.located import Ciphertext
 from provision.templating.crypt import hash_password
 from provision.templating.undefined import Undecryptable, Undefined, takes_undefined
 
-_NAMESPACE = (
-    "361E6D51-FAEC-444A-9079-341386DA8E2E"  # the same as Ansible's, so that UUIDs are equal
-)
+# Use Ansible's namespace, so that both tools generate the same UUIDs.
+_NAMESPACE = "361E6D51-FAEC-444A-9079-341386DA8E2E"
 
 
 def get_hash(data: Any, hashtype: str = "sha1") -> str:
@@ -61,10 +60,10 @@ def to_uuid(string: Any, namespace: str = _NAMESPACE) -> str:
     import uuid
 
     try:
-        space = uuid.UUID(str(namespace))
+        namespace_uuid = uuid.UUID(str(namespace))
     except ValueError:
         raise TemplateError(f"'{namespace}' is not a UUID") from None
-    return str(uuid.uuid5(space, str(string)))
+    return str(uuid.uuid5(namespace_uuid, str(string)))
 
 
 def vault(

@@ -73,8 +73,8 @@ def unique(
     except TypeError:  # unhashable items
         if attribute or case_sensitive is False:
             raise TemplateError(
-                "unique cannot fall back to comparing whole items, which ignores attribute and "
-                "case_sensitive, and these items cannot be sorted into sets"
+                "these items are not hashable, and unique cannot fall back to comparing whole "
+                "items, because that would ignore attribute and case_sensitive"
             ) from None
         distinct: list[Any] = []
         distinct.extend(item for item in items if item not in distinct)
@@ -102,8 +102,8 @@ def subelements(obj: Any, subelements: Any, skip_missing: bool = False) -> list[
     Parameters:
         obj: a list or mapping of mappings.
         subelements: the key, as dotted text or as a list of keys.
-        skip_missing: skip items without that key, or with a null parent of it, instead of raising
-            an error.
+        skip_missing: skip items in which the key is missing or its parent is null, instead of
+            raising an error.
     """
     items = list(obj.values()) if isinstance(obj, Mapping) else obj
     if not isinstance(items, list | tuple):
@@ -182,14 +182,14 @@ def union(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
 
 def intersect(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items that are in both lists."""
-    items, other = list(a), _members(b)
-    return [item for item in _distinct(items) if _is_member(item, other)]
+    items, members = list(a), _members(b)
+    return [item for item in _distinct(items) if _is_member(item, members)]
 
 
 def difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:
     """Return the items of the first list that are not in the second."""
-    items, other = list(a), _members(b)
-    return [item for item in _distinct(items) if not _is_member(item, other)]
+    items, members = list(a), _members(b)
+    return [item for item in _distinct(items) if not _is_member(item, members)]
 
 
 def symmetric_difference(a: Iterable[Any], b: Iterable[Any]) -> list[Any]:

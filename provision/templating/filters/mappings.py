@@ -48,11 +48,11 @@ def _merge(
         return {**old, **new}
     merged = dict(old)
     for key, value in new.items():
-        before = merged.get(key)
-        if recursive and isinstance(before, Mapping) and isinstance(value, Mapping):
-            merged[key] = _merge(before, value, recursive, list_merge)
-        elif isinstance(before, list) and isinstance(value, list):
-            merged[key] = _merge_lists(before, value, list_merge)
+        old_value = merged.get(key)
+        if recursive and isinstance(old_value, Mapping) and isinstance(value, Mapping):
+            merged[key] = _merge(old_value, value, recursive, list_merge)
+        elif isinstance(old_value, list) and isinstance(value, list):
+            merged[key] = _merge_lists(old_value, value, list_merge)
         else:
             merged[key] = value
     return merged

@@ -47,11 +47,11 @@ def human_readable(size: Any, isbits: bool = False, unit: str | None = None) -> 
         raise TemplateError(
             f"human_readable() failed on bad input: {size!r} is not a number of bytes"
         ) from None
-    small = "bits" if isbits else "Bytes"
+    base_unit = "bits" if isbits else "Bytes"
     for letter, exponent in _POWERS.items():
         if unit.upper() == letter if unit else abs(number) >= 2**exponent:
             return f"{number / 2**exponent:.2f} {letter}{'b' if isbits else 'B'}"
-    return f"{number:.2f} {small}"
+    return f"{number:.2f} {base_unit}"
 
 
 def human_to_bytes(size: Any, default_unit: str | None = None, isbits: bool = False) -> int:
@@ -63,10 +63,10 @@ def human_to_bytes(size: Any, default_unit: str | None = None, isbits: bool = Fa
     if not unit:
         return round(number)
     letter, rest = unit[0].upper(), unit[1:]
-    whole = ("bit", "bits") if isbits else ("byte", "bytes")
-    if letter == "B" and (not rest or unit.lower() in whole):
+    unit_words = ("bit", "bits") if isbits else ("byte", "bytes")
+    if letter == "B" and (not rest or unit.lower() in unit_words):
         return round(number)
-    is_unit = not rest or rest == ("b" if isbits else "B") or rest.lower() in whole
+    is_unit = not rest or rest == ("b" if isbits else "B") or rest.lower() in unit_words
     if letter not in _POWERS or not is_unit:
         raise TemplateError(
             f"'{unit}' is not a unit of {'bits' if isbits else 'bytes'}",

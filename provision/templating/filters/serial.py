@@ -58,7 +58,7 @@ def to_nice_json(value: Any, indent: int = 4, sort_keys: bool = True, **options:
 
 def from_json(value: Any, **options: Any) -> Any:
     """Parse JSON. The options are those of Python's json.loads."""
-    options.pop("profile", None)  # how ansible-core reads its own marks, which are not kept here
+    options.pop("profile", None)  # only affects ansible-core's own marks, which provision drops
     if not isinstance(value, str | bytes):
         raise TemplateError(f"from_json needs text, not {type(value).__name__}")
     try:
@@ -102,17 +102,17 @@ def from_yaml(value: Any) -> Any:
     """Parse YAML. Return values other than text unchanged."""
     if not isinstance(value, str):
         return value
-    return _parsed(parse_yaml, value, "from_yaml")
+    return _parse(parse_yaml, value, "from_yaml")
 
 
 def from_yaml_all(value: Any) -> Any:
     """Parse YAML with several documents. Return them as a list."""
     if not isinstance(value, str):
         return value
-    return _parsed(plain_documents, value, "from_yaml_all")
+    return _parse(plain_documents, value, "from_yaml_all")
 
 
-def _parsed(parse: Callable[[str, str], Any], text: str, name: str) -> Any:
+def _parse(parse: Callable[[str, str], Any], text: str, name: str) -> Any:
     try:
         return parse(str(text), name)
     except DataError as error:
@@ -128,8 +128,8 @@ def b64encode(string: Any, encoding: str = "utf-8", urlsafe: bool = False) -> st
 def b64decode(string: str, encoding: str = "utf-8", urlsafe: bool = False) -> str:
     """Decode Base64.
 
-    Bytes that are invalid in the encoding are kept, so that a file written from the result has
-    them.
+    Bytes that are invalid in the encoding are kept, so that a file written from the result still
+    contains them.
     """
     decode = base64.urlsafe_b64decode if urlsafe else base64.b64decode
     try:

@@ -33,7 +33,7 @@ def quote(value: Any) -> str:
 
 def split(value: Any, sep: str | None = None, maxsplit: int = -1) -> list[str]:
     """Split text at a separator, by default at white space."""
-    return _only_text(value, "split").split(sep, maxsplit)
+    return _require_text(value, "split").split(sep, maxsplit)
 
 
 def comment(text: Any, style: str = "plain", **options: Any) -> str:
@@ -52,18 +52,21 @@ def comment(text: Any, style: str = "plain", **options: Any) -> str:
     style_parts: dict[str, Any] = {"beginning": "", "end": "", "newline": "\n", **_STYLES[style]}
     style_parts.update(options)
     decoration, newline = style_parts["decoration"], style_parts["newline"]
-    bare = decoration.rstrip()
+    bare_decoration = decoration.rstrip()
     # An empty prefix gives no line, a prefix that is a newline gives an empty line, and an empty
     # postfix gives a line.
-    first = style_parts.get("prefix", bare)
-    prefix = ["" if first == newline else first] * int(
-        style_parts.get("prefix_count", 1) if first else 0
+    prefix_line = style_parts.get("prefix", bare_decoration)
+    prefix = ["" if prefix_line == newline else prefix_line] * int(
+        style_parts.get("prefix_count", 1) if prefix_line else 0
     )
-    postfix = [style_parts.get("postfix", bare)] * int(style_parts.get("postfix_count", 1))
+    postfix = [style_parts.get("postfix", bare_decoration)] * int(
+        style_parts.get("postfix_count", 1)
+    )
     body = [
-        decoration + line if line else bare for line in _only_text(text, "comment").split(newline)
+        decoration + line if line else bare_decoration
+        for line in _require_text(text, "comment").split(newline)
     ]
-    if body[-1] == bare:
+    if body[-1] == bare_decoration:
         body[-1] = decoration
     beginning = [style_parts["beginning"]] if style_parts["beginning"] else []
     end = [style_parts["end"]] if style_parts["end"] else []
@@ -73,7 +76,7 @@ def comment(text: Any, style: str = "plain", **options: Any) -> str:
 def split_url(value: Any, query: str = "") -> Any:
     """Return the parts of a URL as a mapping, or one part."""
     try:
-        parts = urlsplit(_only_text(value, "urlsplit"))
+        parts = urlsplit(_require_text(value, "urlsplit"))
         values = {name: getattr(parts, name) for name in _URL_PARTS}
     except ValueError as error:
         raise TemplateError(f"'{value}' is not a URL: {error}") from None
@@ -89,16 +92,16 @@ def split_url(value: Any, query: str = "") -> Any:
 
 def urldecode(value: Any) -> str:
     """Decode URL-encoded text."""
-    return unquote_plus(_only_text(value, "urldecode"))
+    return unquote_plus(_require_text(value, "urldecode"))
 
 
 def indent(s: Any, width: int | str = 4, first: bool = False, blank: bool = False) -> str:
     """Indent the lines of text, except the first unless ``first`` is true."""
     # Jinja's own filter would append a newline to a list, and so change the variable.
-    return do_indent(_only_text(s, "indent"), width, first, blank)
+    return do_indent(_require_text(s, "indent"), width, first, blank)
 
 
-def _only_text(value: Any, name: str) -> str:
+def _require_text(value: Any, name: str) -> str:
     if not isinstance(value, str):
         raise TemplateError(
             f"{name} needs text, not {finalize(value)!r}", hint="convert it with | string"
@@ -131,14 +134,14 @@ def regex_replace(
         mandatory_count: raise an error unless there are exactly this many replacements.
     """
     try:
-        text, replaced = _compile(pattern, ignorecase, multiline).subn(
+        text, replacements = _compile(pattern, ignorecase, multiline).subn(
             str(replacement), _text(value), count=count
         )
     except (re.error, IndexError) as error:
         raise TemplateError(f"'{replacement}' cannot replace '{pattern}': {error}") from None
-    if mandatory_count and replaced != mandatory_count:
+    if mandatory_count and replacements != mandatory_count:
         raise TemplateError(
-            f"'{pattern}' should match {mandatory_count} times, but matches {replaced} times"
+            f"'{pattern}' should match {mandatory_count} times, but matches {replacements} times"
         )
     return text
 

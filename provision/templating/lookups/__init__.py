@@ -31,16 +31,16 @@ def find_lookup(name: str) -> Lookup:
     Raises:
         TemplateError: the lookup does not exist or needs something that is not installed.
     """
-    short = name.removeprefix("ansible.legacy.")
-    if not PLUGINS.has_local_lookup(short):
-        own = LOOKUPS.get(short.removeprefix("ansible.builtin."))
-        if own is not None:
-            return own
-    run = PLUGINS.lookup(short)
+    short_name = name.removeprefix("ansible.legacy.")
+    if not PLUGINS.has_local_lookup(short_name):
+        builtin = LOOKUPS.get(short_name.removeprefix("ansible.builtin."))
+        if builtin is not None:
+            return builtin
+    run = PLUGINS.lookup(short_name)
     if run is None:
         raise TemplateError(
             f"The lookup plugin '{name}' was not found",
-            hint=how_to_get(name) or did_you_mean(short, LOOKUPS),
+            hint=how_to_get(name) or did_you_mean(short_name, LOOKUPS),
         )
     return lambda request: run(request.terms, request.options, request.scope)
 
@@ -49,14 +49,14 @@ def undefined_argument(
     name: str, terms: Sequence[Any], options: Mapping[str, Any]
 ) -> Undefined | None:
     """Return the first undefined argument, unless the lookup accepts undefined arguments."""
-    short = name.rpartition(".")[2]
-    if short in ("first_found", "env"):
+    short_name = name.rpartition(".")[2]
+    if short_name in ("first_found", "env"):
         return None
     undefined = next(
         (argument for argument in (*terms, *options.values()) if isinstance(argument, Undefined)),
         None,
     )
-    if undefined is not None and short not in LOOKUPS and PLUGINS.accepts_undefined(name):
+    if undefined is not None and short_name not in LOOKUPS and PLUGINS.accepts_undefined(name):
         return None
     return undefined
 
@@ -77,16 +77,16 @@ def look_up(
     Raises:
         TemplateError: the lookup does not exist or failed.
     """
-    short = name.removeprefix("ansible.builtin.").removeprefix("ansible.legacy.")
+    short_name = name.removeprefix("ansible.builtin.").removeprefix("ansible.legacy.")
     function = find_lookup(name)
-    own = dict(options)
-    errors = str(own.pop("errors", "strict"))
-    if (undefined := undefined_argument(name, terms, own)) is not None:
+    lookup_options = dict(options)
+    errors = str(lookup_options.pop("errors", "strict"))
+    if (undefined := undefined_argument(name, terms, lookup_options)) is not None:
         undefined.use()
     if scope is None:
         raise TemplateError(f"the lookup '{name}' is called without variables")
     try:
-        return list(function(Request(short, list(terms), own, scope)))
+        return list(function(Request(short_name, list(terms), lookup_options, scope)))
     except (TemplateError, OSError, ValueError, TypeError, LookupError) as error:
         if errors == "ignore":
             return None
@@ -102,7 +102,7 @@ def look_up(
 
 @pass_context
 def lookup(context: Any, name: str, /, *terms: Any, **options: Any) -> Any:
-    """Return the results of a lookup. Join texts by commas unless ``wantlist`` is set.
+    """Return the results of a lookup. Join strings with commas unless ``wantlist`` is set.
 
     Parameters:
         name: the lookup, with or without ``ansible.builtin.``.

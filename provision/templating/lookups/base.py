@@ -26,7 +26,7 @@ class Request(NamedTuple):
         return flatten(self.terms, levels=1, skip_nulls=False)
 
     def texts(self) -> list[str]:
-        """Return the terms as a flat list of text."""
+        """Return the terms as a flat list of strings."""
         return [str(finalize(term)) for term in flatten(self.terms)]
 
     def take(self, **defaults: Any) -> dict[str, Any]:
@@ -61,13 +61,13 @@ class Request(NamedTuple):
 
     def find(self, name: str, folder: str = "files") -> Path:
         """Return the path of a file on the search path. Raises TemplateError if there is none."""
-        for place in self.places(name, folder):
-            if place.exists():
-                return place
-        looked = ", ".join(str(base) for base in self.scope.search)
+        for path in self.places(name, folder):
+            if path.exists():
+                return path
+        folders = ", ".join(str(base) for base in self.scope.search)
         raise TemplateError(
             f"Unable to access the file '{name}': No such file or directory",
-            hint=f"create it, or correct its name; searched {looked}" if looked else None,
+            hint=f"create it, or correct its name; searched {folders}" if folders else None,
         )
 
     def read(self, path: Path, encoding: str = "utf-8") -> str:

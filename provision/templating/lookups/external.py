@@ -1,4 +1,4 @@
-"""Lookups of environment variables, of programs' output and of URLs, on the controller."""
+"""Lookups that read environment variables, command output and URLs on the controller."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from provision.templating.lookups.base import Lookup, Request
 
 
 def env(request: Request) -> list[Any]:
-    """Return environment variables. A variable that is not set is empty or has the default."""
+    """Return environment variables. An unset variable gives ``default``, or an empty string."""
     default = request.options.get("default")
     default = "" if default is None else default
     return [os.environ.get(name, default) for name in request.texts()]
@@ -31,7 +31,7 @@ def _run(command: str, cwd: str | None) -> bytes:
 
 
 def pipe(request: Request) -> list[Any]:
-    """Return the output of commands without white space at the end."""
+    """Return the output of commands without trailing whitespace."""
     request.take()
     cwd = str(request.scope.search[0]) if request.scope.search else None
     return [_run(command, cwd).decode(errors="replace").rstrip() for command in request.texts()]
@@ -48,7 +48,7 @@ def lines(request: Request) -> list[Any]:
 
 
 def url(request: Request) -> list[Any]:
-    """Return the content of URLs by lines, or as one text with ``split_lines=False``."""
+    """Return the content of URLs line by line, or as one string with ``split_lines=False``."""
     options = request.take(
         split_lines=True,
         headers={},
@@ -87,8 +87,8 @@ def _fetch(address: str, options: dict[str, Any]) -> str:
         handlers.append(urllib.request.ProxyHandler({}))
     opener = urllib.request.build_opener(*handlers)
     try:
-        with opener.open(request, timeout=float(options["timeout"])) as answer:
-            return str(answer.read().decode(errors="replace"))
+        with opener.open(request, timeout=float(options["timeout"])) as response:
+            return str(response.read().decode(errors="replace"))
     except urllib.error.URLError as error:
         raise TemplateError(f"cannot read {address}: {error.reason}") from None
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def file(request: Request) -> list[Any]:
-    """Return the text of files without white space at the end."""
+    """Return the text of files without trailing whitespace."""
     options = request.take(rstrip=True, lstrip=False)
     texts = []
     for name in request.texts():
@@ -59,8 +59,8 @@ def template(request: Request) -> list[Any]:
     for name in request.texts():
         path = request.find(name, "templates")
         text = LocatedStr(with_header(request.read(path), options), Location(str(path)))
-        within = with_file_variables(scope, path, name)
-        values.append(within.templar.render_file_value(text, within, name=str(path)))
+        file_scope = with_file_variables(scope, path, name)
+        values.append(file_scope.templar.render_file_value(text, file_scope, name=str(path)))
     return values
 
 
@@ -102,14 +102,14 @@ def first_found(request: Request) -> list[Any]:
     names.extend((name, _split(options["paths"])) for name in _split(options["files"]))
     for name, paths in names:
         for candidate in [str(Path(path, name)) for path in paths] or [name]:
-            for place in request.places(candidate, options["folder"]):
-                if place.is_file():
-                    return [str(place.absolute())]
+            for location in request.places(candidate, options["folder"]):
+                if location.is_file():
+                    return [str(location.absolute())]
     if skip:
         return []
-    listed = ", ".join(name for name, _ in names)
+    names_text = ", ".join(name for name, _ in names)
     raise TemplateError(
-        f"none of these files exists: {listed}", hint="create one of them, or set skip=True"
+        f"none of these files exists: {names_text}", hint="create one of them, or set skip=True"
     )
 
 

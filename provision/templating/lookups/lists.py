@@ -48,7 +48,7 @@ def dict_(request: Request) -> list[Any]:
 
 
 def indexed_items(request: Request) -> list[Any]:
-    """Return pairs of a number, starting at 0, and an item."""
+    """Return pairs of an index, starting at 0, and an item."""
     request.take()
     return [[number, item] for number, item in enumerate(request.items())]
 
@@ -101,10 +101,10 @@ def subelements(request: Request) -> list[Any]:
 
 def _without(item: dict[str, Any], path: list[str]) -> dict[str, Any]:
     """Return the item without its list of members, like Ansible."""
-    within: Any = item
+    parent: Any = item
     for key in path[:-1]:
-        within = within.get(key, {})
-    within.pop(path[-1], None)
+        parent = parent.get(key, {})
+    parent.pop(path[-1], None)
     return item
 
 
@@ -124,9 +124,9 @@ def sequence(request: Request) -> list[Any]:
         "format": "%d",
     }
     numbers: list[Any] = []
-    common = request.take(**defaults)
+    common_options = request.take(**defaults)
     for term in request.terms or ([""] if request.options else []):
-        numbers.extend(_numbers({**common, **_sequence_options(str(term))}))
+        numbers.extend(_numbers({**common_options, **_sequence_options(str(term))}))
     return numbers
 
 

@@ -48,10 +48,10 @@ def _parse(term: str) -> tuple[str, dict[str, Any]]:
 
 
 def _password(path: Path, options: dict[str, Any]) -> str:
-    keep = str(path) != os.devnull
+    uses_file = str(path) != os.devnull
     encrypt = options["encrypt"]
     with _FILES_LOCK:
-        stored = _stored(path) if keep else (None, None, None)
+        stored = _stored(path) if uses_file else (None, None, None)
         text, salt, ident = stored
         if text is None:
             text = _random(int(options["length"]), _alphabet(options["chars"]), options["seed"])
@@ -64,7 +64,7 @@ def _password(path: Path, options: dict[str, Any]) -> str:
                     hint="remove the option ident, or change it in the file",
                 )
             ident = str(options["ident"])
-        if keep and (text, salt, ident) != stored:
+        if uses_file and (text, salt, ident) != stored:
             content = f"{text} salt={salt}" if salt else text
             _store(path, f"{content} ident={ident}" if ident else content)
     return hash_password(text, str(encrypt), salt, ident=ident) if encrypt else text
@@ -84,10 +84,10 @@ def _stored(path: Path) -> tuple[str | None, str | None, str | None]:
 def _store(path: Path, content: str) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     # The folder may be /tmp, where others could create a file with a predictable name first.
-    handle, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
+    handle, temporary_path = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     with os.fdopen(handle, "w", encoding="utf-8") as file:
         file.write(content + "\n")
-    Path(draft).replace(path)
+    Path(temporary_path).replace(path)
 
 
 def _alphabet(chars: Any) -> str:

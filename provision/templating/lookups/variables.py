@@ -77,16 +77,16 @@ def config(request: Request) -> list[Any]:
     """
     options = request.take(on_missing="error", plugin_type="", plugin_name="", show_origin=False)
     settings, names = request.scope.templar.settings, request.texts()
-    of_plugin = options["plugin_type"] or options["show_origin"]
-    unknown = names if of_plugin else [name for name in names if name not in settings]
-    if unknown and (run := PLUGINS.lookup("ansible.builtin.config")):
+    needs_ansible = options["plugin_type"] or options["show_origin"]
+    unknown_names = names if needs_ansible else [name for name in names if name not in settings]
+    if unknown_names and (run := PLUGINS.lookup("ansible.builtin.config")):
         return list(run(request.terms, request.options, request.scope))
-    if unknown and options["on_missing"] == "error":
+    if unknown_names and options["on_missing"] == "error":
         raise TemplateError(
-            f"there is no setting '{unknown[0]}'",
-            hint=did_you_mean(unknown[0], settings) or how_to_install("ansible.builtin"),
+            f"there is no setting '{unknown_names[0]}'",
+            hint=did_you_mean(unknown_names[0], settings) or how_to_install("ansible.builtin"),
         )
-    return [settings[name] for name in names if name not in unknown]
+    return [settings[name] for name in names if name not in unknown_names]
 
 
 VARIABLES: dict[str, Lookup] = {

@@ -56,15 +56,15 @@ class WorkerLink:
         self._pending: dict[int, _Pending] = {}
         self._outbox: list[tuple[int, Envelope]] = []
         self._changed = threading.Condition()
-        self._heard = time.monotonic()
-        self._broken: str | None = None
+        self._last_answer_at = time.monotonic()
+        self._failure_reason: str | None = None
         client.run(worker.begin, run, workers=[address])
         for task in (self._send, self._listen, self._watch):
             threading.Thread(target=task, name=f"{task.__name__} {address}", daemon=True).start()
 
     @property
     def alive(self) -> bool:
-        return self._broken is None
+        return self._failure_reason is None
 
     def order(
         self,
@@ -83,7 +83,7 @@ class WorkerLink:
         future: Future[Any] = Future()
         future.set_running_or_notify_cancel()
         with self._changed:
-            if self._broken is None:
+            if self._failure_reason is None:
                 number = next(self._numbers)
                 self._outbox.append((number, Envelope(make(number))))
                 self._pending[number] = _Pending(lane, future, on_output)
@@ -94,7 +94,7 @@ class WorkerLink:
 
     def close(self) -> None:
         """End the run on the worker."""
-        if self._broken is None:
+        if self._failure_reason is None:
             self.give_up("the run is over")
             # A worker that does not receive this ends the run after CONTROLLER_TIMEOUT.
             with contextlib.suppress(Exception):
@@ -103,17 +103,17 @@ class WorkerLink:
     def give_up(self, reason: str) -> None:
         """Stop using this worker, and report the reason to all waiting threads."""
         with self._changed:
-            if self._broken is not None:
+            if self._failure_reason is not None:
                 return
-            self._broken = reason
+            self._failure_reason = reason
             pending, self._pending = self._pending, {}
             self._outbox.clear()
             self._changed.notify_all()
         # Later orders must not overtake one that may still be running on the same host.
         started_lanes = {entry.lane for entry in pending.values() if entry.sent}
         for entry in pending.values():
-            lost = entry.lane in started_lanes
-            entry.future.set_exception(self._connection_lost(reason) if lost else NotSent())
+            may_have_run = entry.lane in started_lanes
+            entry.future.set_exception(self._connection_lost(reason) if may_have_run else NotSent())
 
     def _connection_lost(self, reason: str) -> Unreachable:
         return Unreachable(
@@ -125,18 +125,18 @@ class WorkerLink:
     def _send(self) -> None:
         while True:
             with self._changed:
-                self._changed.wait_for(lambda: self._outbox or self._broken is not None)
-                if self._broken is not None:
+                self._changed.wait_for(lambda: self._outbox or self._failure_reason is not None)
+                if self._failure_reason is not None:
                     return
                 batch, self._outbox = self._outbox, []
                 for number, _ in batch:
                     self._pending[number].sent = True
-            self._ask(worker.take, [envelope for _, envelope in batch])
+            self._call_worker(worker.take, [envelope for _, envelope in batch])
 
     def _listen(self) -> None:
         after = 0
-        while self._broken is None:
-            envelope = self._ask(worker.updates, after, LONG_POLL_SECONDS)
+        while self._failure_reason is None:
+            envelope = self._call_worker(worker.updates, after, LONG_POLL_SECONDS)
             if envelope is None:
                 return
             try:
@@ -149,20 +149,20 @@ class WorkerLink:
     def _watch(self) -> None:
         """Stop using a worker that hangs without closing its connection."""
         with self._changed:
-            while self._broken is None:
+            while self._failure_reason is None:
                 self._changed.wait(WORKER_TIMEOUT / 9)
-                if time.monotonic() - self._heard > WORKER_TIMEOUT:
+                if time.monotonic() - self._last_answer_at > WORKER_TIMEOUT:
                     break
         self.give_up(f"it did not respond for {WORKER_TIMEOUT:g} s")
 
-    def _ask(self, function: Callable[..., Any], *args: Any) -> Any:
+    def _call_worker(self, function: Callable[..., Any], *args: Any) -> Any:
         """Call a function on the worker and return its result. Stop using a worker that fails."""
         try:
             answers = self._client.run(function, self._run, *args, workers=[self.address])
         except Exception as error:  # noqa: BLE001 - the worker cannot be used after any error
             self.give_up(type(error).__name__)
             return None
-        self._heard = time.monotonic()
+        self._last_answer_at = time.monotonic()
         answer = answers.get(self.address)
         if not answer:
             self.give_up("it was restarted")

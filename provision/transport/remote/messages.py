@@ -17,7 +17,7 @@ _NON_JSON_FIELDS = ("on_output", "blob")
 
 @dataclass(frozen=True, slots=True)
 class HostAccess:
-    """The settings and files for connecting to a host, so that a worker needs no files itself.
+    """The settings and files for connecting to a host, so that a worker needs no local files.
 
     Parameters:
         hops: the SSH servers with all settings of ssh_config.
@@ -96,8 +96,8 @@ class Update:
     """The result of an order, or output of an order that is still running.
 
     Parameters:
-        content: the result: a Reply, Opened, a tuple (for Raw), None (for Reset) or an exception.
-            A string is output.
+        content: a string for output. A result is a Reply, Opened, a tuple (for Raw), None (for
+            Reset) or an exception.
     """
 
     number: int
@@ -119,10 +119,10 @@ class Envelope:
 
 def as_json(request: Request) -> str:
     """Encode a request without its blob. Raises TypeError for values that are not JSON."""
-    named = {field.name: getattr(request, field.name) for field in fields(request)}
-    named.update(args=dict(request.args), env=dict(request.env))
+    values = {field.name: getattr(request, field.name) for field in fields(request)}
+    values.update(args=dict(request.args), env=dict(request.env))
     return json.dumps(
-        {name: value for name, value in named.items() if name not in _NON_JSON_FIELDS}
+        {name: value for name, value in values.items() if name not in _NON_JSON_FIELDS}
     )
 
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from distributed import Client
 
 CONNECT_TIMEOUT = 10
-"""Seconds for the scheduler to answer."""
+"""Seconds to wait for the scheduler to answer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,8 +44,8 @@ def dask_sessions(scheduler: Scheduler, warn: Callable[[str], None]) -> DaskSess
     """Return sessions on the scheduler's current workers.
 
     Raises:
-        UsageError: Dask is not installed, the scheduler does not answer or has no workers, or these
-            run another version of provision or Python.
+        UsageError: Dask is not installed, the scheduler does not answer or has no workers, or the
+            workers run another version of provision or Python.
     """
     address = _valid_address(scheduler, warn)
     client = _connect(scheduler, address)
@@ -68,24 +68,24 @@ def dask_sessions(scheduler: Scheduler, warn: Callable[[str], None]) -> DaskSess
 def _valid_address(scheduler: Scheduler, warn: Callable[[str], None]) -> str:
     parts = urlsplit(scheduler.address)
     try:
-        valid = parts.scheme in ("tcp", "tls") and bool(parts.hostname and parts.port)
+        is_valid = parts.scheme in ("tcp", "tls") and bool(parts.hostname and parts.port)
     except ValueError:
-        valid = False
-    if not valid:
+        is_valid = False
+    if not is_valid:
         raise UsageError(
             f"'{scheduler.address}' is not the address of a scheduler",
             hint="use tcp://HOST:PORT or tls://HOST:PORT; `dask scheduler` prints the address",
         )
-    tls = (scheduler.ca, scheduler.cert, scheduler.key)
-    if any(tls) and not all(tls):
+    tls_files = (scheduler.ca, scheduler.cert, scheduler.key)
+    if any(tls_files) and not all(tls_files):
         raise UsageError(
             "TLS needs three files",
             hint="use --scheduler-ca, --scheduler-cert and --scheduler-key together",
         )
-    for file in filter(None, tls):
+    for file in filter(None, tls_files):
         if not Path(file).is_file():
             raise UsageError(f"there is no file {file}")
-    if any(tls) and parts.scheme != "tls":
+    if any(tls_files) and parts.scheme != "tls":
         raise UsageError(
             f"{scheduler.address} is not encrypted, but certificates were given for it",
             hint=f"use --scheduler tls://{parts.netloc}",
@@ -142,11 +142,11 @@ def _connect(scheduler: Scheduler, address: str) -> Client:
 def _require_same_version(client: Client) -> None:
     """Refuse workers with another version of provision or Python."""
     own = own_identity()
-    pythons = _ask(client, platform.python_version)
-    answers = _ask(client, worker.identify)
+    python_versions = _run_on_workers(client, platform.python_version)
+    answers = _run_on_workers(client, worker.identify)
     problems = []
     for address, answer in answers.items():
-        python = str(pythons.get(address))
+        python = str(python_versions.get(address))
         if python.rpartition(".")[0] != own["python"]:
             problems.append(f"{address} runs Python {python}, this is {own['python']}")
         elif isinstance(answer, ImportError):
@@ -171,7 +171,7 @@ def own_identity() -> dict[str, str]:
     return worker.identify()
 
 
-def _ask(client: Client, function: Callable[[], Any]) -> Mapping[str, Any]:
+def _run_on_workers(client: Client, function: Callable[[], Any]) -> Mapping[str, Any]:
     return dict(client.run(function, on_error="return"))
 
 

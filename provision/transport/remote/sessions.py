@@ -1,4 +1,4 @@
-"""Implements ``session.Sessions`` with the workers of a Dask cluster."""
+"""Implement ``session.Sessions`` with the workers of a Dask cluster."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ class RemoteSession:
         self._broken = True
 
     def _send_elsewhere(self, request: Request, outer: Future[Reply]) -> None:
-        """Send a request to another worker. This is safe, because it was never sent."""
+        """Send a request to another worker. This is safe, because the request was never sent."""
         try:
             outer.set_result(self._sessions.get(self._target, self.become).call(request))
         except Exception as error:  # noqa: BLE001 - raised in the thread that waits for the reply
@@ -133,8 +133,8 @@ class DaskSessions:
         _, result = self._order(
             target, lane, lambda number: Raw(number, lane, access, command, become, timeout)
         )
-        status, out, err = result
-        return status, out, err
+        status, stdout, stderr = result
+        return status, stdout, stderr
 
     def reset(self, target: Target) -> None:
         if target.connection != "ssh":
@@ -168,7 +168,7 @@ class DaskSessions:
         return session
 
     def _order(self, target: Target, lane: int, make: Any) -> tuple[WorkerLink, Any]:
-        """Send an order to a host's worker, or to another one if it was never sent.
+        """Send an order to a host's worker, and retry on another worker if it was not sent.
 
         Raises:
             Unreachable: the worker was lost while it ran the order, or no worker is left.
@@ -185,14 +185,14 @@ class DaskSessions:
             link = self._workers.get(host)
             if link is not None and link.alive:
                 return link
-            alive = [link for link in self._links if link.alive]
-            if not alive:
+            live_links = [link for link in self._links if link.alive]
+            if not live_links:
                 raise Unreachable(
                     "all Dask workers have been lost",
                     host=host,
                     hint="start workers, then run the playbook again",
                 )
             hosts_per_worker = Counter(link.address for link in self._workers.values())
-            link = min(alive, key=lambda link: hosts_per_worker[link.address])
+            link = min(live_links, key=lambda link: hosts_per_worker[link.address])
             self._workers[host] = link
             return link

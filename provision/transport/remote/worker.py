@@ -1,6 +1,6 @@
-"""The code that runs in a Dask worker, with the sessions of its hosts.
+"""The code that runs in a Dask worker and holds the sessions of its hosts.
 
-Dask's ``Client.run`` calls the functions at the end of this file, which does not import Dask.
+Dask's ``Client.run`` calls the functions at the end of this file. The file does not import Dask.
 """
 
 from __future__ import annotations
@@ -49,15 +49,15 @@ class Run:
         self._access: dict[Target, HostAccess] = {}
         self._lanes: dict[int, queue.SimpleQueue[Order | None]] = {}
         self._updates: deque[tuple[int, Update]] = deque()
-        self._last = 0
+        self._last_update_number = 0
         self._lock = threading.Lock()
         self._waiting: tuple[asyncio.AbstractEventLoop, asyncio.Event] | None = None
         self._last_contact = time.monotonic()
-        self._over = threading.Event()
+        self._ended = threading.Event()
         threading.Thread(target=self._watch, name="provision orphans", daemon=True).start()
 
     def take(self, orders: list[Order]) -> None:
-        """Start to run orders. Those with the same lane run one after another."""
+        """Start running orders. Orders in the same lane run one after another."""
         self._last_contact = time.monotonic()
         for order in orders:
             lane = self._lanes.get(order.lane)
@@ -83,7 +83,7 @@ class Run:
             return list(self._updates)
 
     def end(self) -> None:
-        self._over.set()
+        self._ended.set()
         for lane in self._lanes.values():
             lane.put(None)
         self._access.clear()
@@ -91,8 +91,8 @@ class Run:
 
     def _publish(self, number: int, content: Any) -> None:
         with self._lock:
-            self._last += 1
-            self._updates.append((self._last, Update(number, content)))
+            self._last_update_number += 1
+            self._updates.append((self._last_update_number, Update(number, content)))
             waiting, self._waiting = self._waiting, None
         if waiting is not None:
             loop, event = waiting
@@ -144,7 +144,7 @@ class Run:
             return SshConnection(target, hops)
 
     def _watch(self) -> None:
-        while not self._over.wait(CONTROLLER_TIMEOUT / 6):
+        while not self._ended.wait(CONTROLLER_TIMEOUT / 6):
             if time.monotonic() - self._last_contact > CONTROLLER_TIMEOUT:
                 end(self._number)
 

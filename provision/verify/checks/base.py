@@ -27,9 +27,9 @@ CONNECTION_REFUSED = "connection refused"
 HTTP_TIMEOUT = 30
 """Timeout in seconds for one HTTP request. A manager whose swarm has no leader waits 20 s for one
 before it answers even ``/info`` (measured with Docker 20.10), and an emulated VM that runs many
-checks at once took more than 10 s to list Consul's members. If an Engine rejects an unlock key or a
-new swarm, it does so within this time. If it accepts, it answers only once there is a leader, which
-can take 40 s."""
+checks at once took more than 10 s to list Consul's members. An Engine that rejects an unlock key
+or a new swarm answers within this time. An Engine that accepts them answers only once there is a
+leader, which can take 40 s."""
 
 CLUSTER = "the cluster"
 """The subject of findings that are not about a single node."""
@@ -64,7 +64,7 @@ class HttpResponse(NamedTuple):
     """A service's response.
 
     Parameters:
-        status: 0 if there was none; ``error`` then says why.
+        status: the HTTP status, or 0 if there was no response; ``error`` then says why.
         unreachable: whether the node itself cannot be reached.
     """
 
@@ -136,14 +136,14 @@ class Finding:
 NO_CONSUL_LEADER = Finding(
     CLUSTER,
     "has no Consul leader",
-    "most of its servers have to run",
+    "most of its servers must be running",
     "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
     "permanently lost",
 )
 NO_SWARM_LEADER = Finding(
     CLUSTER,
     "has no swarm leader",
-    "most of its managers have to run",
+    "most of its managers must be running",
     "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
     "permanently lost",
 )
@@ -186,8 +186,8 @@ class ClusterView:
     Parameters:
         access: runs commands and sends HTTP requests on the nodes.
         consul: the ACL tokens; None if Consul runs without TLS and ACLs.
-        is_lasting: returns whether waiting cannot resolve a finding, given the names of the check
-            and of the node. This is the case for a stopped node, for example.
+        is_lasting: takes the names of a check and a node, and returns whether the finding will
+            persist despite waiting, for example because the node is stopped.
         given_up: set when checks must stop waiting.
     """
 
@@ -232,7 +232,7 @@ class ClusterView:
             action: what the function does, for errors.
 
         Raises:
-            NoAnswer: it failed.
+            NoAnswer: the function failed.
         """
         return json.loads(_output(self.access.probe(node.name, function, arguments), node, action))
 
@@ -269,7 +269,7 @@ class ClusterView:
         return response.body
 
     def json(self, node: Node, request: HttpRequest, *, action: str) -> Any:
-        """Like ``http``, but decode the body. Raises NoAnswer also if it is not JSON."""
+        """Like ``http``, but decode the body. Also raises NoAnswer if the body is not JSON."""
         body = self.http(node, request, action=action)
         try:
             return json.loads(body)
@@ -298,8 +298,8 @@ class ClusterView:
         with ThreadPool(min(len(nodes), 16)) as pool:
             findings = list(pool.map(findings_of, nodes))
         reporters: dict[Finding, list[str]] = {}
-        for node, reported in zip(nodes, findings, strict=True):
-            for finding in dict.fromkeys(reported):
+        for node, node_findings in zip(nodes, findings, strict=True):
+            for finding in dict.fromkeys(node_findings):
                 reporters.setdefault(finding, []).append(node.name)
         return [_with_reporters(finding, names) for finding, names in reporters.items()]
 
@@ -314,12 +314,12 @@ def _output(answer: Answer, node: Node, action: str) -> str:
 def _with_reporters(finding: Finding, reporters: Sequence[str]) -> Finding:
     if finding.node in (CLUSTER, *reporters):
         return finding
-    shown = ", ".join(reporters) if len(reporters) <= 3 else f"{len(reporters)} nodes"
-    return replace(finding, problem=f"{finding.problem} according to {shown}")
+    reporters_text = ", ".join(reporters) if len(reporters) <= 3 else f"{len(reporters)} nodes"
+    return replace(finding, problem=f"{finding.problem} according to {reporters_text}")
 
 
 def _message(body: str) -> str:
-    """Return the error message in a response of a Docker Engine; else the whole body."""
+    """Return the error message in a Docker Engine's response, or else the whole body."""
     try:
         return str(json.loads(body)["message"])
     except (ValueError, KeyError, TypeError):
@@ -351,7 +351,7 @@ class Check:
             return [error.finding]
 
     def settle(self, view: ClusterView, timeout: float, interval: float = 0.2) -> list[Finding]:
-        """Repeat the check until it passes or ``timeout`` seconds are over; return the findings.
+        """Repeat the check until it passes or ``timeout`` seconds elapse; return the findings.
 
         A slow check runs only once, because it does its own retries.
         """

@@ -30,7 +30,7 @@ from provision.verify.consul_tokens import ConsulTokens
 
 @check("consul.leader", "every node names the same Consul leader, one of the servers")
 def leader(view: ClusterView) -> Iterator[Finding]:
-    """Compare ``/v1/status/leader``. The raft layer answers it, so it is empty without a quorum."""
+    """Compare ``/v1/status/leader``. The answer comes from raft, and is empty without a quorum."""
     leader_by_node: dict[str, str] = {}
 
     def check_node(node: Node) -> Iterator[Finding]:
@@ -46,13 +46,13 @@ def leader(view: ClusterView) -> Iterator[Finding]:
         yield NO_CONSUL_LEADER
     yield from findings
     if len(set(leader_by_node.values())) > 1:
-        shown = ", ".join(
+        reason = ", ".join(
             f"{node} says {address}" for node, address in sorted(leader_by_node.items())
         )
-        yield Finding(CLUSTER, "has several Consul leaders", shown)
-    declared = {f"{server.address}:8300" for server in view.servers}
+        yield Finding(CLUSTER, "has several Consul leaders", reason)
+    server_addresses = {f"{server.address}:8300" for server in view.servers}
     for node_name, address in sorted(leader_by_node.items()):
-        if address not in declared:
+        if address not in server_addresses:
             yield Finding(node_name, f"follows the unknown Consul leader {address}")
 
 
@@ -60,17 +60,20 @@ _BOOTSTRAP_HINT = "run `provision bootstrap consul`"
 _ROTATE_HINT = "run `provision consul rotate gossip`"
 
 
-@check("consul.autopilot", "autopilot reports all servers as healthy voters, and a quorum to spare")
+@check(
+    "consul.autopilot",
+    "autopilot reports all servers as healthy voters, with the expected failure tolerance",
+)
 def autopilot(view: ClusterView) -> Iterator[Finding]:
     yield from _try_servers(view, lambda server: _autopilot(view, server))
 
 
 def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
     health = api.server_health(view, node)
-    names = {server["Name"]: server for server in health["Servers"]}
+    states = {server["Name"]: server for server in health["Servers"]}
     unhealthy = False
     for server in view.servers:
-        state = names.get(server.name)
+        state = states.get(server.name)
         if state is None:
             unhealthy = True
             yield Finding(server.name, "is not among Consul's servers", hint=_BOOTSTRAP_HINT)
@@ -82,11 +85,11 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
     needed, tolerance = (len(view.servers) - 1) // 2, health.get("FailureTolerance", -1)
     if tolerance < needed and not unhealthy:  # unhealthy servers already have findings
         yield Finding(CLUSTER, f"has a Consul failure tolerance of {tolerance} instead of {needed}")
-    # Autopilot reports term 0 for a server that does not answer. It already has a finding.
-    terms = sorted({int(state.get("LastTerm") or 0) for state in names.values()} - {0})
+    # Autopilot reports term 0 for a server that does not answer. That server already has a finding.
+    terms = sorted({int(state.get("LastTerm") or 0) for state in states.values()} - {0})
     if len(terms) > 1:
-        shown = " and ".join(map(str, terms))
-        yield Finding(CLUSTER, f"has Consul servers in different raft terms: {shown}")
+        terms_text = " and ".join(map(str, terms))
+        yield Finding(CLUSTER, f"has Consul servers in different raft terms: {terms_text}")
 
 
 @check("consul.peers", "the raft peers are exactly the inventory's servers, one of them leader")
@@ -130,8 +133,8 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
         elif row["Addr"] != other.address:
             problem = f"has the Consul address {row['Addr']} instead of {other.address}"
             yield Finding(other.name, problem)
-    declared = {other.name for other in view.nodes}
-    for unknown in sorted({row["Name"] for row in rows} - declared - left):
+    declared_names = {other.name for other in view.nodes}
+    for unknown in sorted({row["Name"] for row in rows} - declared_names - left):
         yield Finding(unknown, "is a Consul member, but not in the inventory")
 
 
@@ -154,10 +157,10 @@ def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
 
     def check_node(node: Node) -> Iterator[Finding]:
         action = f"read a key that was written through {writer.name}"
-        read = api.text(view, node, f"{key}?raw&consistent", action=action)
-        if read != value:
+        read_value = api.text(view, node, f"{key}?raw&consistent", action=action)
+        if read_value != value:
             problem = f"does not read the value that was written through {writer.name}"
-            yield Finding(node.name, problem, repr(read[:80]))
+            yield Finding(node.name, problem, repr(read_value[:80]))
 
     try:
         yield from view.for_each(view.nodes, check_node)
@@ -174,14 +177,14 @@ the clock of the machine that wrote the key, which may be wrong."""
 
 
 def _remove_leftovers(view: ClusterView, server: Node) -> None:
-    """Remove the keys of interrupted checks."""
+    """Remove the keys that interrupted checks left behind."""
     try:
         keys = json.loads(api.request(view, server, f"/v1/kv/{_KEYS}?keys").body)
     except ValueError:  # an empty body with status 404: there are none
         return
     for key in map(str, keys):
-        written, dash, _ = key.rsplit("/", 1)[-1].partition("-")
-        if dash and written.isdigit() and time.time() - int(written) > _LEFTOVER_AGE:
+        written_at, dash, _ = key.rsplit("/", 1)[-1].partition("-")
+        if dash and written_at.isdigit() and time.time() - int(written_at) > _LEFTOVER_AGE:
             api.request(view, server, f"/v1/kv/{key}", method="DELETE")
 
 
@@ -193,7 +196,7 @@ def dns(view: ClusterView) -> Iterator[Finding]:
         addresses = view.probe(node, "consul_addresses", name, action=f"resolve {name}")
         for server in view.servers:
             if server.address not in addresses:
-                yield Finding(server.name, f"is missing in the addresses of {name}")
+                yield Finding(server.name, f"is missing from the addresses of {name}")
         if unknown := sorted(set(addresses) - {server.address for server in view.servers}):
             yield Finding(node.name, f"resolves {name} to unknown servers", ", ".join(unknown))
 
@@ -250,16 +253,16 @@ def snapshot(view: ClusterView) -> Iterator[Finding]:
 def _snapshot(view: ClusterView, node: Node) -> Iterator[Finding]:
     action = "save a snapshot of Consul"
     token = view.consul.management if view.consul else ""
-    printed = view.output(node, "sh", "-c", _SNAPSHOT_SCRIPT, action=action, stdin=f"{token}\n")
-    if "verified snapshot" not in printed:
-        reason = printed.strip()[:200] or "`consul snapshot save` printed nothing"
+    output = view.output(node, "sh", "-c", _SNAPSHOT_SCRIPT, action=action, stdin=f"{token}\n")
+    if "verified snapshot" not in output:
+        reason = output.strip()[:200] or "`consul snapshot save` printed nothing"
         raise NoAnswer.for_action(action, node, reason)
     return iter(())
 
 
 # printf is a shell builtin, so the token never appears in a command line or the environment.
 # A server that passes on the leader's snapshot sometimes fails with status 500, or waits for a lost
-# connection. The next attempt succeeds. The last one has time for a large snapshot.
+# connection. The next attempt succeeds. The last attempt allows time for a large snapshot.
 _SNAPSHOT_SCRIPT = """
 read -r token
 file=$(mktemp) && trap 'rm -f "$file"' EXIT

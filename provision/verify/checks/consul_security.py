@@ -25,8 +25,8 @@ def plain_rpc(view: ClusterView) -> Iterator[Finding]:
 
 @check(
     "consul.https",
-    "servers answer HTTPS only to clients with a certificate, and their own is valid for "
-    f"{WARN_DAYS} more days",
+    "servers answer HTTPS only to clients with a certificate, and their own certificate is "
+    f"valid for {WARN_DAYS} more days",
 )
 def https(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
@@ -69,7 +69,7 @@ def tokens(view: ClusterView) -> Iterator[Finding]:
     """Check the agents' own tokens. An agent without a token cannot register its node's addresses.
 
     This check does not read the catalog, where a restarted node can lack addresses for a minute.
-    Instead, it asks whether the token may write the node, like Consul's own UI since 1.7.
+    Instead, it asks whether the token may write the node, as Consul's own UI has done since 1.7.
     """
     assert view.consul is not None
     cluster_tokens = view.consul

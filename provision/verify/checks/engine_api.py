@@ -58,10 +58,10 @@ def remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
     """
     try:
         now = _seconds(engine_request(view, manager, "/info", "read Docker's clock")["SystemTime"])
-        listed = engine_request(
+        rows = engine_request(
             view, manager, f"/{kind}{filters({'label': [LABEL]})}", f"list the checks' {kind}"
         )
-        for row in listed:
+        for row in rows:
             if now - _seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 engine_request(
                     view,

@@ -64,19 +64,19 @@ def collected_health(
     deadline = time.monotonic() + timeout
     while True:
         errors = health(view, prometheus)
-        has_new = any(NOT_COLLECTED in jobs.values() for jobs in errors.values())
-        if not has_new or time.monotonic() > deadline:
+        has_new_targets = any(NOT_COLLECTED in jobs.values() for jobs in errors.values())
+        if not has_new_targets or time.monotonic() > deadline:
             return errors
         time.sleep(interval)
 
 
 def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
-    """Return the alerts that are firing or pending, in this order.
+    """Return the alerts that are firing, followed by those that are pending.
 
     Raises:
         NoAnswer: Prometheus does not answer.
     """
-    active = [
+    active_alerts = [
         Alert(
             name=alert["labels"]["alertname"],
             state=alert["state"],
@@ -87,7 +87,7 @@ def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
         )
         for alert in _query_prometheus(view, prometheus, "alerts")["alerts"]
     ]
-    return sorted(active, key=lambda alert: (alert.state, alert.name, alert.node))
+    return sorted(active_alerts, key=lambda alert: (alert.state, alert.name, alert.node))
 
 
 def targets(prometheus: Node) -> Check:

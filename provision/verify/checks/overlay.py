@@ -48,7 +48,7 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
 
 
 def without_image(view: ClusterView) -> list[Finding]:
-    """Return the nodes on which the image of the test service is missing."""
+    """Return a finding for each active node that lacks the image of the test service."""
 
     def check_node(node: Node) -> Iterator[Finding]:
         engine_request(view, node, f"/images/{IMAGE}/json", "find the test service's image")
@@ -60,7 +60,7 @@ def without_image(view: ClusterView) -> list[Finding]:
 def _wait_until_connected(
     view: ClusterView, manager: Node, workload: Workload, node: Node
 ) -> list[Finding]:
-    """Return the tasks that a node's task does not reach within the timeout."""
+    """Wait until a node's task reaches all other tasks. Return the findings that remain."""
     began = time.monotonic()
     slowest = 0.0
     while True:

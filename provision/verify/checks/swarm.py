@@ -52,9 +52,9 @@ def active(view: ClusterView) -> Iterator[Finding]:
             reason = "" if state == "locked" else str(swarm.get("Error") or "")
             yield Finding(node.name, problem, reason, hint)
         elif bool(swarm.get("ControlAvailable")) != (node.swarm == "manager"):
-            other = "worker" if node.swarm == "manager" else "manager"
+            actual_role = "worker" if node.swarm == "manager" else "manager"
             yield Finding(
-                node.name, f"is a {other} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT
+                node.name, f"is a {actual_role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT
             )
         elif swarm.get("Error"):
             raise NoAnswer.for_action("use the swarm", node, str(swarm["Error"]))
@@ -90,11 +90,11 @@ def identity(view: ClusterView) -> Iterator[Finding]:
 
     yield from view.for_each(view.nodes, check_node)
     if len(set(clusters.values())) > 1:
-        shown = ", ".join(f"{name} is in {swarm}" for name, swarm in sorted(clusters.items()))
-        yield Finding(CLUSTER, "consists of several swarms", shown)
-    listed = {row["ID"]: row for row in _nodes(view, answering_manager(view))}
+        reason = ", ".join(f"{name} is in {swarm}" for name, swarm in sorted(clusters.items()))
+        yield Finding(CLUSTER, "consists of several swarms", reason)
+    rows_by_id = {row["ID"]: row for row in _nodes(view, answering_manager(view))}
     for name, node_id in node_ids.items():
-        if node_id not in listed:
+        if node_id not in rows_by_id:
             unknown = "is unknown to the swarm's managers", _BOOTSTRAP_HINT
             problem, hint = _STATES.get(states[name], unknown)
             yield Finding(name, problem, hint=hint)
@@ -102,20 +102,20 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     for name, host_name in misnamed.items():
         hint = f"run `hostnamectl set-hostname {name}` on it, restart Docker, then bootstrap again"
         yield Finding(name, f"has the host name {host_name}", hint=hint)
-    entries = Counter(row["Description"]["Hostname"] for row in listed.values())
+    entries = Counter(row["Description"]["Hostname"] for row in rows_by_id.values())
     for host_name, count in entries.items():
         if count > 1 and host_name not in misnamed.values():
             hint = f"{_BOOTSTRAP_HINT} to remove entries of lost nodes"
             yield Finding(host_name, f"has {count} entries in the swarm", hint=hint)
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
-    for node_id in sorted(listed.keys() - set(node_ids.values())):
-        host_name = listed[node_id]["Description"]["Hostname"]
+    for node_id in sorted(rows_by_id.keys() - set(node_ids.values())):
+        host_name = rows_by_id[node_id]["Description"]["Hostname"]
         if host_name not in unidentified:
             yield Finding(host_name, "is in the swarm, but not in the inventory")
 
 
-@check("swarm.nodes", "every manager lists all nodes ready, managers reachable, one leader")
+@check("swarm.nodes", "every manager sees all nodes ready, all managers reachable, and one leader")
 def nodes(view: ClusterView) -> Iterator[Finding]:
     leader_by_manager: dict[str, str] = {}
 
@@ -135,10 +135,10 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
 
     yield from view.for_each(view.managers, check_node)
     if len(set(leader_by_manager.values())) > 1:
-        shown = ", ".join(
+        reason = ", ".join(
             f"{name} says {leader}" for name, leader in sorted(leader_by_manager.items())
         )
-        yield Finding(CLUSTER, "has several swarm leaders", shown, _TWO_SWARMS)
+        yield Finding(CLUSTER, "has several swarm leaders", reason, _TWO_SWARMS_HINT)
 
 
 def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
@@ -149,7 +149,7 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
     availability = row["Spec"].get("Availability")
     if availability != node.availability:
         problem = f"has the availability '{availability}' instead of '{node.availability}'"
-        yield Finding(node.name, problem, hint=_AVAILABILITY)
+        yield Finding(node.name, problem, hint=_AVAILABILITY_HINT)
     role = row["Spec"]["Role"]
     if role != node.swarm:
         yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT)
@@ -157,11 +157,11 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
         yield Finding(node.name, "is not reachable as a manager")
 
 
-_TWO_SWARMS = (
+_TWO_SWARMS_HINT = (
     "run `provision recover manager NODE` for the managers that `provision recover swarm` replaced "
     "if this persists, because there are two swarms with the same ID"
 )
-_AVAILABILITY = "run `provision node drain`, `pause` or `activate` to declare its availability"
+_AVAILABILITY_HINT = "run `provision node drain`, `pause` or `activate` to declare its availability"
 
 
 @check("swarm.write", "the managers have quorum: a config can be created and removed")
@@ -188,26 +188,27 @@ def write(view: ClusterView) -> Iterator[Finding]:
 def network(view: ClusterView) -> Iterator[Finding]:
     """Check the overlay networks.
 
-    Containers on an overlay network cannot reach hosts whose addresses it contains. Docker does not
-    prevent this: its first network, ``ingress``, is 10.0.0.0/24 unless the swarm has another pool.
+    Containers on an overlay network cannot reach hosts whose addresses are in its subnet. Docker
+    does not prevent this: its first network, ``ingress``, is 10.0.0.0/24 unless the swarm has
+    another pool.
     """
     manager = answering_manager(view)
     _nodes(view, manager)  # without a leader, a manager lists no networks of the swarm
-    listed = engine_request(view, manager, "/networks", "list the swarm's networks")
-    overlays = {row["Name"]: row for row in listed if row["Driver"] == "overlay"}
+    networks = engine_request(view, manager, "/networks", "list the swarm's networks")
+    overlays = {row["Name"]: row for row in networks if row["Driver"] == "overlay"}
     if not overlays.get(SERVICES, {}).get("Attachable"):
         reason = "it is not attachable" if SERVICES in overlays else "it does not exist"
         yield Finding(CLUSTER, f"cannot use the network '{SERVICES}'", reason, _BOOTSTRAP_HINT)
     for name, row in overlays.items():
         for config in row["IPAM"]["Config"] or ():
             subnet = ipaddress.ip_network(config["Subnet"])
-            inside = [node.name for node in view.nodes if _is_in(node.address, subnet)]
-            if inside:
+            names = [node.name for node in view.nodes if _is_in(node.address, subnet)]
+            if names:
                 yield Finding(
                     CLUSTER,
-                    f"has a network '{name}' whose containers cannot reach {', '.join(inside)}",
+                    f"has a network '{name}' whose containers cannot reach {', '.join(names)}",
                     f"the addresses of these nodes are in its subnet {subnet}",
-                    _INGRESS if row.get("Ingress") else "create it again with another subnet",
+                    _INGRESS_HINT if row.get("Ingress") else "create it again with another subnet",
                 )
 
 
@@ -218,7 +219,7 @@ def _is_in(address: str, subnet: ipaddress.IPv4Network | ipaddress.IPv6Network) 
         return False
 
 
-_INGRESS = (
+_INGRESS_HINT = (
     "remove the services that publish ports, then `docker network rm ingress` and `docker network "
     "create --driver overlay --ingress --subnet SUBNET ingress` on a manager"
 )

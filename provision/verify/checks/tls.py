@@ -16,8 +16,8 @@ WARN_DAYS = 14
 
 @check(
     "docker.tls",
-    "the Engine's network port requires a client certificate, and its own is valid for "
-    f"{WARN_DAYS} more days",
+    "the Engine's network port requires a client certificate, and its own certificate is "
+    f"valid for {WARN_DAYS} more days",
 )
 def tls(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.nodes, lambda node: _findings(view, node))
@@ -70,7 +70,8 @@ def connect(view: ClusterView, node: Node, port: int, path: str) -> dict[str, An
 def renewal(view: ClusterView) -> Iterator[Finding]:
     """Check that nodes renew their certificates. A node drops out when its certificate expires.
 
-    An Engine requests a new one after 50 to 80% of the validity period. Failures are only logged.
+    An Engine requests a new certificate after 50 to 80% of the validity period. If that fails, the
+    Engine only logs the error.
     """
     yield from view.for_each(view.nodes, lambda node: _renewal(view, node))
 

@@ -18,7 +18,7 @@ from provision.verify.checks.engine_api import LABEL, SOCKET, engine_request, fi
 from provision.verify.checks.swarm import SERVICES
 
 IMAGE = "provision/probe:1"
-"""Built on each node by playbooks/verify.yml."""
+"""The image that playbooks/verify.yml builds on each node."""
 
 NO_TASK = "runs no task of the test service"
 
@@ -97,8 +97,8 @@ class Workload:
     def containers(self, view: ClusterView, node: Node) -> list[str]:
         """Return the IDs of the service's containers that run on a node. Raises NoAnswer."""
         query = filters({"label": [f"com.docker.swarm.service.name={self.name}"]})
-        listed = engine_request(view, node, f"/containers/json{query}", "list its containers")
-        return [container["Id"] for container in listed]
+        containers = engine_request(view, node, f"/containers/json{query}", "list its containers")
+        return [container["Id"] for container in containers]
 
     def unreached(self, view: ClusterView, node: Node) -> list[Finding]:
         """Return findings if a node has no task, or if its task cannot reach all the others."""
@@ -114,14 +114,16 @@ class Workload:
         return [Finding(name, "does not answer the test service", error) for name in unreached]
 
     def unanswered(self, view: ClusterView) -> list[Finding]:
-        """Return the nodes whose task does not reach exactly the declared number of replicas."""
+        """Return a finding per node whose task reaches more or fewer replicas than declared."""
 
         def check_node(node: Node) -> Iterator[Finding]:
             for container in self.containers(view, node)[:1]:
                 names, error = self._reached_from(view, node, container, self.replicas or 0)
                 if len(names) != self.replicas:
-                    shown = f" ({', '.join(sorted(names))})" if names else ""
-                    problem = f"reaches {len(names)} replicas{shown} instead of {self.replicas}"
+                    names_text = f" ({', '.join(sorted(names))})" if names else ""
+                    problem = (
+                        f"reaches {len(names)} replicas{names_text} instead of {self.replicas}"
+                    )
                     yield Finding(node.name, problem, error)
 
         return view.for_each(view.nodes, check_node)
@@ -142,9 +144,9 @@ class Workload:
         }
         path = f"/containers/{container}/exec"
         try:
-            identity = engine_request(view, node, path, action, method="POST", body=command)["Id"]
+            exec_id = engine_request(view, node, path, action, method="POST", body=command)["Id"]
             start = HttpRequest(
-                f"http://localhost/exec/{identity}/start",
+                f"http://localhost/exec/{exec_id}/start",
                 "POST",
                 {"Detach": False, "Tty": True},
                 socket=SOCKET,

@@ -1,4 +1,4 @@
-"""Let a check fail with its findings instead of a traceback."""
+"""Fail tests with a check's findings instead of a traceback."""
 
 from __future__ import annotations
 

@@ -26,8 +26,8 @@ def test_http_api_is_on_loopback_only(host: Any) -> None:
 
 
 def test_secrets_are_not_for_everyone(host: Any) -> None:
-    keyed = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
-    files = host.check_output(f"{keyed} | xargs -r -I% find % -perm /o=rwx").strip()
+    find_secrets = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
+    files = host.check_output(f"{find_secrets} | xargs -r -I% find % -perm /o=rwx").strip()
     problem = "lets all its users read Consul's secrets"
     fail_if(bool(files), host, problem, files, f"run `chmod o= {' '.join(files.split())}` on it")
 

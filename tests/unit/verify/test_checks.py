@@ -294,7 +294,7 @@ def _duplicate_host_name(api: Api) -> None:
         (consul.peers, _foreign_peer, "x9", "a raft peer at 10.0.0.9:8300, but not in"),
         (consul.members, _dead_member, "n4", "n4 is not alive in Consul; run `provision bootstrap"),
         (consul.kv, _stale_read, "n3", "'old'"),
-        (consul.dns, _dns_short, "n2", "missing in the addresses of consul.service.consul"),
+        (consul.dns, _dns_short, "n2", "missing from the addresses of consul.service.consul"),
         (consul.encryption, _two_keys, CLUSTER, "2 gossip keys instead of one"),
         (consul.snapshot, _snapshot_broken, "n1", "printed nothing"),
         (consul_security.plain_rpc, _plain_rpc_answered, "n2", "accepts connections without TLS"),

@@ -138,7 +138,7 @@ def test_a_drain_waits_until_replicas_run_on_other_nodes() -> None:
     ]
     waiting = view(n1={on_node: [before[0]], "/tasks": after, **services})
     assert _pending_moves(waiting, NODES[0], "c", moving) == [
-        "1 tasks have not ended on it",
+        "1 task still on the node",
         "1 of 2 replicas of web run elsewhere (no suitable node)",
     ]
     moved = view(
