@@ -38,8 +38,7 @@ def send(task: ModuleTask, request: Request) -> Response:
             pair = f"{username}:{password or ''}".encode()
             headers["Authorization"] = "Basic " + base64.b64encode(pair).decode("ascii")
         else:
-            manager = urllib.request.HTTPPasswordMgrWithDefaultRealm()
-            manager.add_password(None, url, username, password or "")
+            manager = password_manager(url, username, password or "")
             handlers.append(urllib.request.HTTPBasicAuthHandler(manager))
             handlers.append(urllib.request.HTTPDigestAuthHandler(manager))
     opener = urllib.request.build_opener(*handlers)
@@ -65,6 +64,17 @@ def send(task: ModuleTask, request: Request) -> Response:
         unpacked = cast("IO[bytes]", gzip.GzipFile(fileobj=answer))
         return response._replace(stream=unpacked, unpacked=True)
     return response
+
+
+def password_manager(url: str, username: str, password: str) -> urllib.request.HTTPPasswordMgr:
+    """Return a manager that offers the credentials only to the URL's host and port."""
+    parts = urllib.parse.urlsplit(url)
+    if parts.scheme == "https" and parts.port is None:
+        # Without a port, urllib would also offer them after a redirect to plain HTTP.
+        parts = parts._replace(netloc=f"{parts.netloc}:443")
+    manager = urllib.request.HTTPPasswordMgrWithDefaultRealm()
+    manager.add_password(None, parts.geturl(), username, password)
+    return manager
 
 
 def tls_context(request: Request) -> ssl.SSLContext:
@@ -161,8 +171,9 @@ class Redirects(urllib.request.HTTPRedirectHandler):
             method, body = ("HEAD" if method == "HEAD" else "GET"), None
         dropped = {"host", "content-length"} | (set() if body else {"content-type"})
         dropped |= self.unredirected
-        if urllib.parse.urlsplit(newurl).netloc != urllib.parse.urlsplit(req.full_url).netloc:
-            # Credentials are only for the host they were given for.
+        old, new = urllib.parse.urlsplit(req.full_url), urllib.parse.urlsplit(newurl)
+        if new.netloc != old.netloc or (old.scheme == "https" and new.scheme != "https"):
+            # Credentials are only for the host they were given for, and must stay encrypted.
             dropped |= {"authorization", "cookie"}
         kept_headers = {
             key: value for key, value in req.headers.items() if key.lower() not in dropped

@@ -264,7 +264,7 @@ def _parse(setting: Setting, text: str, folder: Path, source: str) -> Any:
         return tuple(path(part) for part in text.split(":") if part)
     if setting.kind == "list":
         parts = [part.strip() for part in text.split(",") if part.strip()]
-        if setting.field != "inventory":
+        if setting.field != "inventory" or not parts:
             return tuple(parts)
         # An inventory is a list of files, or a list of hosts.
         return tuple(str(path(part)) for part in parts) if path(parts[0]).exists() else (text,)

@@ -243,4 +243,4 @@ def _format(value: Any) -> str:
 
     if isinstance(value, VaultText):
         return "(vault-encrypted)"
-    return clean(json.dumps(value, ensure_ascii=False, default=_format))
+    return clean(json.dumps(value, ensure_ascii=False, default=str))

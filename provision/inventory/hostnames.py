@@ -31,7 +31,7 @@ def expand_entry(entry: str, at: Location | None = None) -> tuple[list[str], int
     name, port = _split_port(entry)
     if port is not None and not 0 < port < 65536:
         raise InventoryError(f"{port} is not a port", at=at, hint="use a port from 1 to 65535")
-    return (expand_ranges(name, at) if _RANGE.search(name) else [name]), port
+    return (_expand_ranges(name, at) if _RANGE.search(name) else [name]), port
 
 
 def _split_port(entry: str) -> tuple[str, int | None]:
@@ -53,10 +53,8 @@ def is_ipv6(text: str) -> bool:
     return True
 
 
-def expand_ranges(pattern: str, at: Location | None = None) -> list[str]:
+def _expand_ranges(pattern: str, at: Location | None = None) -> list[str]:
     """Return all names for a pattern with one or more ranges ``[begin:end:step]``."""
-    if is_ipv6(pattern):
-        return [pattern]
     names = [""]
     rest = pattern
     while match := _RANGE.search(rest):

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from provision.errors import DataError, InventoryError, Location
-from provision.inventory.hostnames import expand_ranges
 from provision.inventory.ini_format import read_ini
 from provision.inventory.inventory import Inventory
 from provision.inventory.model import InventoryData
@@ -97,9 +96,7 @@ def _read(
 def _read_host_list(source: str, data: InventoryData) -> None:
     data.source = source
     for entry in filter(None, (part.strip() for part in source.split(","))):
-        names = expand_ranges(entry, Location(f"inventory '{source}'"))
-        for name in names:
-            data.add_entry(name, data.groups["ungrouped"])
+        data.add_entry(entry, data.groups["ungrouped"], Location(f"inventory '{source}'"))
 
 
 def _read_path(path: Path, data: InventoryData, vault: Vault | None) -> None:

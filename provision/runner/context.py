@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from provision.agent.protocol import OPEN_FILES
 from provision.agent.spec import Spec
-from provision.errors import Unreachable
+from provision.errors import TaskFailed, Unreachable
 from provision.playbook.model import Task
 from provision.playbook.settings import module_defaults_for
 from provision.runner.censor import Censor
@@ -127,6 +127,16 @@ class TaskContext:
         self._trace(request)
         reply = self.session.call(request)
         return self.result_of(reply), reply.blob
+
+    def exists(self, path: str) -> bool:
+        """Return whether a path exists on the node. Raises TaskFailed or Unreachable."""
+        spec = self.run.catalog.own("stat")
+        assert spec is not None
+        args = {"path": path, "get_checksum": False, "get_mime": False, "get_attributes": False}
+        result = self.call("stat", spec.validate(args))
+        if result.get("failed"):
+            raise TaskFailed(str(result.get("msg")), at=self.task.at)
+        return bool(result["stat"]["exists"])
 
     def submit(self, request: Request) -> Future[Reply]:
         """Send a request without waiting for its reply."""

@@ -129,7 +129,7 @@ class SshConnection:
         except (SSHException, OSError, EOFError) as error:
             raise Unreachable(
                 f"{self.where}: the server refuses to start a program: "
-                f"{error or 'it closed the connection'}",
+                f"{str(error) or 'it closed the connection'}",
                 host=self._target.name,
                 hint="its sshd may limit sessions (MaxSessions) or force a command",
             ) from None

@@ -12,7 +12,7 @@ import pytest
 
 from .conftest import IMAGE, Cluster
 
-pytestmark = [pytest.mark.vm, pytest.mark.timeout(7200)]
+pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
 SERVE = "echo {text} > /tmp/index.html; exec busybox httpd -f -p 80 -h /tmp"
 # The -T option of wget crashes in static builds of BusyBox.

@@ -16,7 +16,7 @@ from tests.integration.machine_cli import MachineCli
 
 from .conftest import Cluster, environment
 
-pytestmark = [pytest.mark.vm, pytest.mark.timeout(7200)]
+pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
 BOOT = "cat /proc/sys/kernel/random/boot_id"
 

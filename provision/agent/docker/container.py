@@ -69,7 +69,7 @@ class Container:
                 raise self._task.fail(
                     f"container {self._args['name']} does not exist and image is not given"
                 )
-            return {"Id": container["Image"]}
+            return find_image(self._engine, container["Image"]) or {"Id": container["Image"]}
         image = find_image(self._engine, name)
         if is_id(name):
             pull_policy = "never"

@@ -45,6 +45,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
     present = args["state"] == "present" and args["block"] != ""
     before = editing.load(task, args["create"])
+    if before is None and args["state"] == "absent":
+        return {"changed": False, "msg": f"File {args['path']} not present"}
     lines = editing.lines_of(before or "")
     begin = args["marker"].replace("{mark}", args["marker_begin"])
     end = args["marker"].replace("{mark}", args["marker_end"])

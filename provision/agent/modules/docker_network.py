@@ -83,11 +83,15 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
         if network is not None:
             change.remove(network, task.args["force"])
         return change.result(None)
+    connected = containers(network) if network else []
     if network is not None:
         network = _remove_if_outdated(task, change, network)
     if network is None:
         change.create()
         network = find_network(engine, task.args["name"])
+        if task.args["connected"] is None or task.args["appends"]:
+            change.reconnect(network, connected)
+            network = find_network(engine, task.args["name"])
     change.connect(network)
     return change.result(find_network(engine, task.args["name"]))
 
@@ -139,6 +143,12 @@ class _Change:
         self.after["exists"] = False
         if not self._task.check:
             self._engine.delete(f"/networks/{segment(network['Id'])}")
+
+    def reconnect(self, network: Optional[Dict[str, Any]], names: List[str]) -> None:
+        """Connect the containers of a network's predecessor."""
+        for name in names:
+            self._do(f"Connected container {name}")
+            self._move("connect", network, {"Container": name})
 
     def connect(self, network: Optional[Dict[str, Any]]) -> None:
         requested = self._task.args["connected"]

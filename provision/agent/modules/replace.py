@@ -48,7 +48,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail(f"Unable to process replace due to error: {error}") from None
     after = text[:start] + part + text[stop:]
     if needs_recoding:
-        after = after.encode(args["encoding"]).decode("utf-8", "surrogateescape")
+        try:
+            after = after.encode(args["encoding"]).decode("utf-8", "surrogateescape")
+        except UnicodeEncodeError as error:
+            raise task.fail(f"cannot write the file as {args['encoding']}: {error}") from None
     return dict(editing.finish(task, original_text, after, f"{count} replacements made"), rc=0)
 
 

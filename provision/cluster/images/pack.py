@@ -128,9 +128,6 @@ def _write(name: str, layer: BinaryIO, settings: Settings, file: IO[bytes]) -> s
     return f"sha256:{config_digest}"
 
 
-_ROOT = PurePosixPath("/")
-
-
 @dataclass(slots=True)
 class Tree:
     """The contents of an image, by path. Later additions override earlier ones.

@@ -24,15 +24,13 @@ def run(context: TaskContext) -> Result:
     path = find(context.search(), "files", name, at=context.task.at)
     content = read(path, context.run.options.vault, args["decrypt"], context.task.at)
     for option, skip_if_exists in (("creates", True), ("removes", False)):
-        if args[option]:
-            stat = _call(context, "stat", path=args[option], get_checksum=False)["stat"]
-            if bool(stat["exists"]) is skip_if_exists:
-                state = "exists" if skip_if_exists else "does not exist"
-                return {
-                    "changed": False,
-                    "skipped": True,
-                    "msg": f"{args[option]} {state}, matching {option} option",
-                }
+        if args[option] and context.exists(args[option]) is skip_if_exists:
+            state = "exists" if skip_if_exists else "does not exist"
+            return {
+                "changed": False,
+                "skipped": True,
+                "msg": f"{args[option]} {state}, matching {option} option",
+            }
     if context.check:
         result: Result = {"rc": 0, "stdout": "", "stderr": "", "changed": True}
         if args["creates"] is None and args["removes"] is None:

@@ -10,7 +10,7 @@ from provision.runner.outcome import Result
 
 def run(context: TaskContext) -> Result:
     args = context.args
-    if args["creates"] is not None and _exists(context, args["creates"]):
+    if args["creates"] is not None and context.exists(args["creates"]):
         return {
             "changed": False,
             "skipped": True,
@@ -22,13 +22,6 @@ def run(context: TaskContext) -> Result:
     content = context.run.contents.get(path, bool(args.get("decrypt", True)), context.task.at)
     module_args = {**args, "src": str(path), "content_follows": True}
     return context.call("unarchive", module_args, content.data)
-
-
-def _exists(context: TaskContext, path: str) -> bool:
-    spec = context.run.catalog.own("stat")
-    assert spec is not None
-    args = {"path": path, "get_checksum": False, "get_mime": False, "get_attributes": False}
-    return bool(context.call("stat", spec.validate(args))["stat"]["exists"])
 
 
 ACTION = Action(SPEC, run)

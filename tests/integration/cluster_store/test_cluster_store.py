@@ -1,4 +1,7 @@
-"""Connect two Docker Engines of Debian 11 through Docker's legacy cluster store on Consul."""
+"""Connect two Docker Engines of Debian 11 through Docker's legacy cluster store on Consul.
+
+The tests share one cluster and depend on their order.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from provision.resources import resource
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 PLAYBOOK = str(resource("playbooks", "cluster-store.yml"))
 DECLARED = "docker_cluster_store: consul://127.0.0.1:8500\n"

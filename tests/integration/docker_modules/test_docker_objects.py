@@ -57,6 +57,9 @@ def test_a_container_is_created_changed_stopped_and_removed(node, container, cal
     unchanged = call(node, "docker_container", diff=True, **args)
     assert (unchanged["changed"], unchanged["diff"]) == (False, {"before": {}, "after": {}})
     assert not call(node, "docker_container", name=NAME, image=IMAGE, pull="never")["changed"]
+    # The image's own variables are no difference, even if the task does not name the image.
+    strict = {"name": NAME, "env": args["env"], "comparisons": {"env": "strict"}}
+    assert not call(node, "docker_container", **strict)["changed"]
     healthy = call(node, "docker_container", **dict(args, state="healthy"))
     assert healthy["container"]["State"]["Health"]["Status"] == "healthy", healthy
 
@@ -117,6 +120,8 @@ def test_a_container_is_connected_to_networks_and_disconnected(node, container, 
 
         # A task without `connected` keeps the containers connected.
         assert not call(node, "docker_network", name=networks[1])["changed"]
+        recreated = call(node, "docker_network", name=networks[1], labels={"new": "label"})
+        assert recreated["actions"][-1] == f"Connected container {NAME}"
         disconnected = call(node, "docker_network", name=networks[1], connected=[])
         assert disconnected["actions"] == [f"Disconnected container {NAME}"]
         connected = call(node, "docker_network", name=networks[1], connected=[NAME])

@@ -82,3 +82,16 @@ def test_inventory_settings_apply_as_in_play(
     )
     assert run([*command.split(), "-i", "hosts.yml"]) == 0
     assert expected in capsys.readouterr().out
+
+
+def test_dates_are_shown_as_text(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    inventory = tmp_path / "hosts.yml"
+    inventory.write_text("all: {hosts: {a: {releases: [2020-01-02]}}}")
+    assert run(["explain", "a", "releases", "-i", str(inventory)]) == 0
+    assert '["2020-01-02"]' in capsys.readouterr().out
+
+
+def test_a_setting_can_list_no_inventories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("ANSIBLE_INVENTORY", ",")
+    assert run(["inventory", "--graph", "-i", "a,"]) == 0

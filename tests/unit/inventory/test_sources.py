@@ -192,6 +192,12 @@ def test_a_source_can_be_a_list_of_hosts() -> None:
     assert variables(inventory, "c") == {"ansible_port": 2022}
 
 
+def test_a_list_of_hosts_can_contain_ipv6_addresses_with_ports() -> None:
+    inventory = load_inventory(["[2001:db8::1]:2222,2001:db8::2"])
+    assert list(inventory.hosts) == ["2001:db8::1", "2001:db8::2"]
+    assert variables(inventory, "2001:db8::1") == {"ansible_port": 2222}
+
+
 def test_a_missing_source_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(InventoryError, match="does not exist"):
         load_inventory([str(tmp_path / "nope")])

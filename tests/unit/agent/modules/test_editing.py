@@ -136,3 +136,17 @@ def test_replace_changes_all_matches(call: Any, tmp_path: Path) -> None:
     assert not call("replace", **args)["changed"]
     assert not call("replace", after="nowhere", **args)["changed"]
     assert call("replace", path=str(path), regexp="(")["failed"]
+
+
+def test_blockinfile_creates_no_file_to_remove_a_block(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "missing"
+    assert not call("blockinfile", path=str(path), state="absent", create=True)["changed"]
+    assert not path.exists()
+
+
+def test_replace_refuses_text_that_the_encoding_lacks(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "file"
+    path.write_text("price")
+    result = call("replace", path=str(path), regexp="price", replace="€", encoding="latin-1")
+    assert "cannot write the file as latin-1" in result["msg"]
+    assert path.read_text() == "price"

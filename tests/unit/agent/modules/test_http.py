@@ -7,6 +7,7 @@ import hashlib
 import json
 import socketserver
 import threading
+import urllib.request
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -14,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from provision.agent.http_sending import Redirects, password_manager
 from provision.agent.modules import get_url
 from provision.agent.task import ModuleTask
 
@@ -132,6 +134,21 @@ def test_credentials_are_sent(call: Any, server: str) -> None:
     with_both = server.replace("//", "//me:se%20cret@") + "/auth"
     result = call("uri", url=with_both)
     assert result["status"] == 200 and "cret" not in result["url"]
+
+
+@pytest.mark.parametrize(
+    ("target", "is_trusted"),
+    [("https://host/new", True), ("http://host/new", False), ("https://other/new", False)],
+)
+def test_credentials_follow_a_redirect_only_to_the_same_host_over_tls(
+    target: str, is_trusted: bool
+) -> None:
+    request = urllib.request.Request("https://host/", headers={"Authorization": "x", "Cookie": "x"})
+    redirected = Redirects("all", ()).redirect_request(request, None, 302, "", {}, target)
+    assert redirected is not None
+    assert bool(redirected.headers) is is_trusted
+    _, password = password_manager("https://host/", "me", "x").find_user_password("realm", target)
+    assert bool(password) is is_trusted
 
 
 def test_a_missing_response_is_a_failure(call: Any, tmp_path: Path) -> None:

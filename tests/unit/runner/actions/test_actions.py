@@ -420,3 +420,14 @@ def test_an_undefined_limit_of_open_files_fails_only_modules(project: Project) -
     assert debug["msg"] == "hi" and not unlimited.get("failed")
     assert "'later' is undefined" in single["msg"]
     assert ["'later' is undefined" in item["msg"] for item in loop["results"]] == [True, True]
+
+
+@pytest.mark.parametrize("task", ["script: {cmd: file,", "unarchive: {src: file, dest: /tmp,"])
+def test_a_task_fails_if_it_cannot_check_creates(
+    project: Project, tmp_path: Path, task: str
+) -> None:
+    project.write("files/file", "")
+    (tmp_path / "loop").symlink_to("loop")
+    (result,) = project.tasks(f"- {task} creates: {tmp_path}/loop/file}}", "a").results("a")
+    assert result["failed"]
+    assert result["msg"].startswith(f"cannot read the properties of {tmp_path}/loop/file")
