@@ -10,8 +10,8 @@ import click
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
-    from provision.transport.remote.scheduler import Scheduler
-    from provision.transport.remote.sessions import DaskSessions
+    from provision.transport.dask.scheduler import Scheduler
+    from provision.transport.dask.sessions import DaskSessions
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -141,7 +141,7 @@ def scheduler_from(
                 "--scheduler-ca, --scheduler-cert, and --scheduler-key need --scheduler"
             )
         return None
-    from provision.transport.remote.scheduler import Scheduler
+    from provision.transport.dask.scheduler import Scheduler
 
     return Scheduler(address, ca, cert, key)
 
@@ -152,7 +152,7 @@ def remote_sessions(scheduler: Scheduler) -> DaskSessions:
     Raises:
         UsageError: the Dask cluster cannot be used.
     """
-    from provision.transport.remote.scheduler import dask_sessions
+    from provision.transport.dask.scheduler import dask_sessions
 
     def warn(text: str) -> None:
         click.secho(f"warning: {text}", fg="yellow", err=True)

@@ -9,7 +9,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_cluster, operation
+from provision.cli.operation import confirm, open_cluster, open_operation
 from provision.cli.output import table
 from provision.errors import UsageError
 
@@ -177,10 +177,10 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     from provision.cluster.operation import ConsulOperation
 
     name = settings(ctx).cluster
-    with operation(ctx, ConsulOperation) as work:
-        click.echo(inspect(work.cluster, file).strip())
+    with open_operation(ctx, ConsulOperation) as operation:
+        click.echo(inspect(operation.cluster, file).strip())
         confirm(f"Replace the whole Consul state of cluster '{name}' with this?", yes=yes)
-        restore_snapshot(work, file)
+        restore_snapshot(operation, file)
     click.echo(f"restored {file} to cluster {name}")
 
 
@@ -200,13 +200,13 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
 
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
-    with operation(ctx, ConsulOperation) as work:
+    with open_operation(ctx, ConsulOperation) as operation:
         if secret == "gossip":
-            rotation.gossip(work)
+            rotation.gossip(operation)
         elif secret == "tokens":
-            rotation.tokens(work)
+            rotation.tokens(operation)
         else:
-            rotation.certs(work, authority=authority)
+            rotation.certs(operation, authority=authority)
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
 
 
@@ -243,8 +243,8 @@ def upgrade(
     variables |= {"consul_version": version} if version else {}
     variables |= {"consul_release_url": mirror} if mirror else {}
     variables |= {"consul_file": str(file.absolute())} if file else {}
-    with operation(ctx, ConsulOperation) as work:
-        versions = upgrade_nodes(work, variables)
+    with open_operation(ctx, ConsulOperation) as operation:
+        versions = upgrade_nodes(operation, variables)
     table(("NODE", "CONSUL"), list(versions.items()))
 
 

@@ -96,7 +96,7 @@ def stack(
     does not accept connections.
     """
     from provision.cluster.workloads import stacks
-    from provision.report.diffs import diff_lines
+    from provision.report.text import diff_lines
 
     if not files:
         raise UsageError(

@@ -9,7 +9,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import open_cluster, operation
+from provision.cli.operation import open_cluster, open_operation
 from provision.cli.output import heading, steps, table
 from provision.terminal import clean
 
@@ -40,8 +40,8 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     from provision.cluster.monitoring import install as install_prometheus
     from provision.cluster.operation import ConsulOperation
 
-    with operation(ctx, ConsulOperation) as work:
-        host = install_prometheus(work, node)
+    with open_operation(ctx, ConsulOperation) as operation:
+        host = install_prometheus(operation, node)
     click.echo(
         f"cluster {settings(ctx).cluster}: Prometheus on {host.name} collects metrics from all "
         "nodes"

@@ -10,7 +10,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, operation
+from provision.cli.operation import confirm, open_operation
 from provision.cli.output import table
 from provision.errors import UsageError
 
@@ -44,8 +44,8 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
     from provision.cluster.nodes.listing import rows
     from provision.cluster.operation import SwarmOperation
 
-    with operation(ctx, SwarmOperation, complete=False, exclusive=False) as work:
-        nodes = rows(work)
+    with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
+        nodes = rows(operation)
     if as_json:
         click.echo(json.dumps([dataclasses.asdict(node) for node in nodes], indent=2))
         return
@@ -106,8 +106,8 @@ def _set_availability(ctx: click.Context, node: str, availability: str, wait: fl
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.placement import set_availability
 
-    with operation(ctx, SwarmOperation) as work:
-        set_availability(work, work.cluster.node(node), availability, wait=wait)
+    with open_operation(ctx, SwarmOperation) as operation:
+        set_availability(operation, operation.cluster.node(node), availability, wait=wait)
 
 
 @command.command("label")
@@ -139,9 +139,9 @@ def label(
             "the label is missing",
             hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
-    with operation(ctx, SwarmOperation) as work:
+    with open_operation(ctx, SwarmOperation) as operation:
         new_labels = dict(text.split("=", 1) for text in labels)
-        change_labels(work, work.cluster.node(node), new_labels, removed)
+        change_labels(operation, operation.cluster.node(node), new_labels, removed)
 
 
 @command.command("promote")
@@ -153,8 +153,8 @@ def promote(ctx: click.Context, /, node: str) -> None:
     from provision.cluster.nodes.roles import promote
     from provision.cluster.operation import Operation
 
-    with operation(ctx, Operation) as work:
-        promote(work, work.cluster.node(node))
+    with open_operation(ctx, Operation) as operation:
+        promote(operation, operation.cluster.node(node))
 
 
 @command.command("demote")
@@ -170,8 +170,8 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     from provision.cluster.nodes.roles import demote
     from provision.cluster.operation import Operation
 
-    with operation(ctx, Operation) as work:
-        demote(work, work.cluster.node(node), force=force)
+    with open_operation(ctx, Operation) as operation:
+        demote(operation, operation.cluster.node(node), force=force)
 
 
 @command.command("remove")
@@ -196,11 +196,11 @@ def remove(ctx: click.Context, /, node: str, force: bool, yes: bool, timeout: fl
     from provision.cluster.nodes.removal import remove, update_consul
     from provision.cluster.operation import Operation
 
-    with operation(ctx, Operation, complete=False) as work:
-        target = work.cluster.node(node)
+    with open_operation(ctx, Operation, complete=False) as operation:
+        target = operation.cluster.node(node)
         _confirm_loss([f"{target.name}: its machine with all its volumes"], yes=yes)
-        remove(work, target, force=force, wait=timeout)
-        update_consul(work)
+        remove(operation, target, force=force, wait=timeout)
+        update_consul(operation)
 
 
 @command.command("replace")

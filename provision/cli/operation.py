@@ -32,7 +32,7 @@ def open_cluster(ctx: click.Context) -> Cluster:
 
 
 @contextmanager
-def operation(
+def open_operation(
     ctx: click.Context, kind: type[Kind], *, complete: bool = True, exclusive: bool = True
 ) -> Iterator[Kind]:
     """Start an operation on the selected cluster, and show its progress.
@@ -52,9 +52,9 @@ def operation(
             subscribers=[output],
             complete=complete,
             exclusive=exclusive,
-        ) as work,
+        ) as operation,
     ):
-        yield work
+        yield operation
 
 
 def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:

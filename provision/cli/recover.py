@@ -6,7 +6,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, operation
+from provision.cli.operation import confirm, open_operation
 from provision.cli.output import steps
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -34,12 +34,12 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     from provision.cluster.consul.recover import assess, recover
     from provision.cluster.operation import ConsulOperation
 
-    with operation(ctx, ConsulOperation) as work:
-        loss = assess(work)
+    with open_operation(ctx, ConsulOperation) as operation:
+        loss = assess(operation)
         for line in loss.lines():
             click.echo(line)
         confirm("Continue?", yes=yes)
-        recover(work, loss)
+        recover(operation, loss)
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -69,12 +69,12 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.recover import assess, recover
 
-    with operation(ctx, SwarmOperation, complete=False) as work:
-        loss = assess(work, work.cluster.node(node) if node else None)
+    with open_operation(ctx, SwarmOperation, complete=False) as operation:
+        loss = assess(operation, operation.cluster.node(node) if node else None)
         for line in loss.lines():
             click.echo(line)
         confirm("Continue?", yes=yes)
-        recover(work, loss)
+        recover(operation, loss)
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -98,6 +98,6 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     from provision.cluster.swarm.recover import reset_discarded_manager
 
     confirm(f"Discard the swarm state on {node}?", yes=yes)
-    with operation(ctx, SwarmOperation, complete=False) as work:
-        reset_discarded_manager(work, work.cluster.node(node))
+    with open_operation(ctx, SwarmOperation, complete=False) as operation:
+        reset_discarded_manager(operation, operation.cluster.node(node))
     steps([("provision bootstrap swarm", "join it to the swarm")])

@@ -9,7 +9,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, operation
+from provision.cli.operation import confirm, open_operation
 from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
 
@@ -42,8 +42,8 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.credentials import mask, read_tokens
 
-    with operation(ctx, SwarmOperation, exclusive=False) as work:
-        join_tokens = read_tokens(work)
+    with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
+        join_tokens = read_tokens(operation)
     visible_tokens = {
         name: token if show else mask(token)
         for name, token in join_tokens.by_role.items()
@@ -70,8 +70,8 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.credentials import ROLES, rotate_tokens
 
-    with operation(ctx, SwarmOperation) as work:
-        rotate_tokens(work, ROLES if role == "both" else [role])
+    with open_operation(ctx, SwarmOperation) as operation:
+        rotate_tokens(operation, ROLES if role == "both" else [role])
 
 
 @command.command("rotate-ca")
@@ -86,8 +86,8 @@ def rotate_ca(ctx: click.Context, /) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.credentials import rotate_authority
 
-    with operation(ctx, SwarmOperation) as work:
-        rotate_authority(work)
+    with open_operation(ctx, SwarmOperation) as operation:
+        rotate_authority(operation)
 
 
 @command.command("autolock")
@@ -103,9 +103,9 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.autolock import declare
 
-    with operation(ctx, SwarmOperation) as work:
-        declare(work, state == "on")
-        secrets = work.cluster.store.secrets
+    with open_operation(ctx, SwarmOperation) as operation:
+        declare(operation, state == "on")
+        secrets = operation.cluster.store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
         click.echo(f"the unlock key is in {secrets}; keep a copy of it in another place")
@@ -119,8 +119,8 @@ def unlock(ctx: click.Context, /) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.autolock import unlock
 
-    with operation(ctx, SwarmOperation) as work:
-        unlocked = unlock(work)
+    with open_operation(ctx, SwarmOperation) as operation:
+        unlocked = unlock(operation)
     if not unlocked:
         click.echo("no manager is locked")
 
@@ -138,10 +138,10 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm import autolock
 
-    with operation(ctx, SwarmOperation) as work:
+    with open_operation(ctx, SwarmOperation) as operation:
         if rotate:
-            autolock.rotate(work)
-        key = autolock.save_key(work)
+            autolock.rotate(operation)
+        key = autolock.save_key(operation)
         if key is None:
             raise autolock.autolock_is_off()
     click.echo(key if show else f"{key[:12]}…")
@@ -172,8 +172,8 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     from provision.cluster.swarm import upgrade as upgrades
     from provision.cluster.swarm.upgrade import format_changes
 
-    with operation(ctx, SwarmOperation, exclusive=not check) as work:
-        plan = upgrades.plan(work)
+    with open_operation(ctx, SwarmOperation, exclusive=not check) as operation:
+        plan = upgrades.plan(operation)
         table(
             ("NODE", "ROLE", "DOCKER", "CHANGES"),
             [
@@ -191,7 +191,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
         if check:
             return
         click.echo()
-        versions = upgrades.upgrade(work, plan, keep_backup=not no_backup, force=force)
+        versions = upgrades.upgrade(operation, plan, keep_backup=not no_backup, force=force)
     click.echo()
     table(("NODE", "DOCKER"), sorted(versions.items()))
 
@@ -228,9 +228,11 @@ def backup(
     from provision.cluster.swarm.backup import save
 
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
-    with operation(ctx, SwarmOperation) as work:
-        summary = save(work, file, node=work.cluster.node(node) if node else None, vault=vault)
-        work.settle()
+    with open_operation(ctx, SwarmOperation) as operation:
+        summary = save(
+            operation, file, node=operation.cluster.node(node) if node else None, vault=vault
+        )
+        operation.settle()
     for line in summary.lines():
         click.echo(line)
     encryption = "encrypted" if vault else "not encrypted"
@@ -272,10 +274,10 @@ def restore(
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
-    with operation(ctx, SwarmOperation) as work:
-        plan = prepare(work, archive, work.cluster.node(node) if node else None)
+    with open_operation(ctx, SwarmOperation) as operation:
+        plan = prepare(operation, archive, operation.cluster.node(node) if node else None)
         for line in plan.lines():
             click.echo(line)
         confirm("Restore this backup?", yes=yes)
-        restore_swarm(work, archive, plan)
+        restore_swarm(operation, archive, plan)
     steps([("provision verify", "check that the cluster works")])

@@ -16,7 +16,7 @@ from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.operation import Operation
 from provision.cluster.phases import Phase, run_phases
-from provision.cluster.plays import PlaybookFailed, run_playbooks
+from provision.cluster.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
@@ -45,7 +45,7 @@ ELECTION_TASK = "consul : Wait until there is a leader"
 
 
 @dataclass(slots=True)
-class Work:
+class BootstrapContext:
     """The data that the phases of `bootstrap` share.
 
     Parameters:
@@ -64,24 +64,26 @@ class Work:
     is_new: bool = False
 
 
-def phases(parts: Sequence[str], *, parallel: bool) -> list[Phase[Work] | list[Phase[Work]]]:
+def phases(
+    parts: Sequence[str], *, parallel: bool
+) -> list[Phase[BootstrapContext] | list[Phase[BootstrapContext]]]:
     """Return the phases of `bootstrap`, in order.
 
     Parameters:
         parts: names in `PARTS`.
         parallel: form Consul and the swarm at the same time, since both wait for elections.
     """
-    phase_of = {
-        "consul": Phase("Consul", form_consul),
-        "swarm": Phase("Swarm", form_swarm),
-    }
-    forming_phases = [phase for part, phase in phase_of.items() if part in parts]
-    image_phases = [Phase("Images", copy_images)] if "swarm" in parts else []
-    return [
-        Phase("Connections", connect),
-        *([forming_phases] if parallel else forming_phases),
-        *image_phases,
-    ]
+    connections = Phase("Connections", connect)
+    consul_phase = Phase("Consul", form_consul)
+    swarm_phase = Phase("Swarm", form_swarm)
+    images = Phase("Images", copy_images)
+    if "swarm" not in parts:
+        return [connections, consul_phase]
+    if "consul" not in parts:
+        return [connections, swarm_phase, images]
+    if parallel:
+        return [connections, [consul_phase, swarm_phase], images]
+    return [connections, consul_phase, swarm_phase, images]
 
 
 def bootstrap(
@@ -113,21 +115,21 @@ def bootstrap(
     changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
     with SessionPool() as sessions, Cluster.open_for_change(workspace, name) as cluster:
         cluster.use_settings(project, variables)
-        work = Work(cluster, sessions, output or CommandOutput(), check)
+        context = BootstrapContext(cluster, sessions, output or CommandOutput(), check)
         # With new values or autolock, the saved state changes after each playbook, so the parts
         # cannot run in parallel.
         parallel = not changes and cluster.shape.autolock is None and not check
         if "consul" not in parts:
-            work.consul_started.set()
-        with _declare_with_rollback(work, changes):
-            run_phases(phases(parts, parallel=parallel), work, dry_run=check)
+            context.consul_started.set()
+        with _declare_with_rollback(context, changes):
+            run_phases(phases(parts, parallel=parallel), context, dry_run=check)
         if not check:
             cluster.project.store_variables(cluster.store)
 
 
-def connect(work: Work, output: PhaseOutput) -> None:
+def connect(context: BootstrapContext, output: PhaseOutput) -> None:
     """Check that every node answers and has Docker and Consul."""
-    view = work.cluster.view(work.sessions)
+    view = context.cluster.view(context.sessions)
 
     def missing_software(node: Node) -> Sequence[Finding]:
         if no_answer := view.check_connection(node):
@@ -141,52 +143,52 @@ def connect(work: Work, output: PhaseOutput) -> None:
             "; ".join(map(str, findings)),
             hint="run `provision up` to start the machines and install missing software",
         )
-    work.is_new = all(view.run(node, "test", "-e", CONSUL_CONFIG).rc for node in view.servers)
+    context.is_new = all(view.run(node, "test", "-e", CONSUL_CONFIG).rc for node in view.servers)
 
 
-def form_consul(work: Work, output: PhaseOutput) -> None:
+def form_consul(context: BootstrapContext, output: PhaseOutput) -> None:
     """Form the Consul cluster."""
 
     def note_election(event: Event) -> None:
         if isinstance(event, TaskStarted) and event.path == ELECTION_TASK:
-            work.consul_started.set()
+            context.consul_started.set()
 
     try:
-        _form(work, output, "consul", subscribers=[note_election])
+        _form(context, output, "consul", subscribers=[note_election])
     finally:
-        work.consul_started.set()
-    output.result = f"{_roles(work, 'server', 'client')}, {output.changes}"
+        context.consul_started.set()
+    output.result = f"{_roles(context, 'server', 'client')}, {output.changes}"
 
 
-def form_swarm(work: Work, output: PhaseOutput) -> None:
+def form_swarm(context: BootstrapContext, output: PhaseOutput) -> None:
     """Form the swarm, and save its unlock key if autolock is on.
 
     Consul starts first, because its election takes longer than forming the swarm.
     """
-    work.consul_started.wait()
-    _form(work, output, "swarm", lambda failed: _save_unlock_key(work, failed=failed))
-    cluster = work.cluster
-    if work.is_new and not work.check and cluster.driver.name == "docker":
+    context.consul_started.wait()
+    _form(context, output, "swarm", lambda failed: _save_unlock_key(context, failed=failed))
+    cluster = context.cluster
+    if context.is_new and not context.check and cluster.driver.name == "docker":
         # `verify` needs this image, and the nodes are idle until Consul has a leader.
-        build_probe_image(cluster, cluster.view(work.sessions), work.sessions)
-    output.result = f"{_roles(work, 'manager', 'worker')}, {output.changes}"
+        build_probe_image(cluster, cluster.view(context.sessions), context.sessions)
+    output.result = f"{_roles(context, 'manager', 'worker')}, {output.changes}"
 
 
-def _roles(work: Work, *roles: str) -> str:
+def _roles(context: BootstrapContext, *roles: str) -> str:
     """Return how many nodes have each of these roles, omitting roles that no node has."""
-    node_roles = [role for node in work.cluster.nodes for role in (node.consul, node.swarm)]
+    node_roles = [role for node in context.cluster.nodes for role in (node.consul, node.swarm)]
     return ", ".join(quantity(node_roles.count(role), role) for role in roles if role in node_roles)
 
 
-def copy_images(work: Work, output: PhaseOutput) -> None:
+def copy_images(context: BootstrapContext, output: PhaseOutput) -> None:
     """Copy pushed images to new nodes, so that services can run there."""
-    if not work.check:
-        images = copy_to_new_nodes(work.cluster, output.progress)
+    if not context.check:
+        images = copy_to_new_nodes(context.cluster, output.progress)
         output.result = f"{', '.join(images)} copied to new nodes" if images else ""
 
 
 def _form(
-    work: Work,
+    context: BootstrapContext,
     output: PhaseOutput,
     part: str,
     afterwards: Callable[[bool], None] = lambda failed: None,
@@ -199,29 +201,29 @@ def _form(
     """
     try:
         run = run_playbooks(
-            work.cluster,
+            context.cluster,
             [part],
-            sessions=work.sessions,
+            sessions=context.sessions,
             subscribers=[output, *subscribers],
-            check=work.check,
+            check=context.check,
         )
     except PlaybookFailed as error:
-        work.runs.append(error.run)
-        if not work.check:
+        context.runs.append(error.run)
+        if not context.check:
             afterwards(True)
         raise
-    work.runs.append(run)
-    if not work.check:
+    context.runs.append(run)
+    if not context.check:
         afterwards(False)
-        work.cluster.save()
-        _wait(work, output, part)
+        context.cluster.save()
+        _wait(context, output, part)
 
 
-def _wait(work: Work, output: PhaseOutput, part: str) -> None:
+def _wait(context: BootstrapContext, output: PhaseOutput, part: str) -> None:
     """Run the checks of a part in parallel until they pass."""
-    view = work.cluster.view(work.sessions)
+    view = context.cluster.view(context.sessions)
     checks = PARTS[part](view)
-    if work.is_new:
+    if context.is_new:
         # The first servers are voters from the start, so there is no need to wait for autopilot.
         checks = [check for check in checks if check is not consul.autopilot]
     with ThreadPool(len(checks), thread_name_prefix="check") as pool:
@@ -239,18 +241,20 @@ def _wait(work: Work, output: PhaseOutput, part: str) -> None:
             view.given_up.set()  # ends the other checks
 
 
-def _save_unlock_key(work: Work, *, failed: bool) -> None:
+def _save_unlock_key(context: BootstrapContext, *, failed: bool) -> None:
     """Save the unlock key of a swarm. Autolock may be on even if the playbook failed."""
-    autolock = work.cluster.shape.autolock
+    autolock = context.cluster.shape.autolock
     if autolock is not None:
         with suppress(NoAnswer, ProvisionError) if failed else nullcontext():
-            wait_for_managers(Operation(work.cluster, work.sessions, lambda line: None), autolock)
+            wait_for_managers(
+                Operation(context.cluster, context.sessions, lambda line: None), autolock
+            )
 
 
 @contextmanager
-def _declare_with_rollback(work: Work, changes: Mapping[str, Any]) -> Iterator[None]:
+def _declare_with_rollback(context: BootstrapContext, changes: Mapping[str, Any]) -> Iterator[None]:
     """Declare new values of the shape, and restore the old ones if no node has applied them."""
-    cluster = work.cluster
+    cluster = context.cluster
     cluster.require_machines()
     previous_shape = cluster.shape
     cluster.shape = dataclasses.replace(previous_shape, **changes)
@@ -259,7 +263,7 @@ def _declare_with_rollback(work: Work, changes: Mapping[str, Any]) -> Iterator[N
     try:
         yield
     finally:
-        if cluster.shape != previous_shape and (work.check or not _may_be_applied(work.runs)):
+        if cluster.shape != previous_shape and (context.check or not _may_be_applied(context.runs)):
             cluster.shape = previous_shape
             cluster.save()
             consul_tls.ensure(cluster)

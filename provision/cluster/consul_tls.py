@@ -14,7 +14,7 @@ from pathlib import Path
 from provision.cluster import certificates
 from provision.cluster.certificates import Pair
 from provision.cluster.cluster import Cluster
-from provision.cluster.tls import RENEW_BEFORE, Expiry, TlsFiles, Write, refuse_lost_key
+from provision.cluster.docker_tls import RENEW_BEFORE, Expiry, TlsFiles, Write, refuse_lost_key
 from provision.errors import UsageError
 from provision.inventory import load_inventory
 from provision.located import dump_data

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import MachineError, UsageError
 from provision.machines.docker.engine import NODE_CONTEXT
@@ -33,7 +33,7 @@ def make_context(machine: ClusterMachine) -> str:
         raise UsageError(
             "this machine has no docker client", hint="run `apt-get install docker-cli`"
         )
-    files = tls.client_files(machine.cluster, machine.name)
+    files = docker_tls.client_files(machine.cluster, machine.name)
     name = context_name(machine)
     endpoint = (
         f"host={machine.endpoint.engine_url},ca={files.authority[0]},"

@@ -14,7 +14,7 @@ from typing import Any
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.agent.tls import Tls
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, TaskFailed, Unreachable, UsageError
 from provision.machines.driver import ENGINE_PORT
@@ -135,7 +135,7 @@ def get_over_tls(
 
 
 def _tls_engine(cluster: Cluster, node: str, timeout: float) -> Engine:
-    files = tls.client_files(cluster, node)
+    files = docker_tls.client_files(cluster, node)
     certificate, key = map(str, files.client)
     tls_settings = Tls(True, str(files.authority[0]), certificate, key)
     return Engine(cluster.endpoints[node].engine_url, timeout, tls=tls_settings)

@@ -45,7 +45,7 @@ class MonitoringStatus:
         ) and not any(alert.state == "firing" for alert in self.alerts)
 
 
-def install(work: ConsulOperation, node: str | None) -> Node:
+def install(operation: ConsulOperation, node: str | None) -> Node:
     """Install exporters on all nodes and Prometheus on one of them.
 
     The choice is saved, so that `up` and `bootstrap` keep it. Run the command again to add new
@@ -59,13 +59,13 @@ def install(work: ConsulOperation, node: str | None) -> Node:
         UsageError: the node does not exist.
         MachineError: Consul is not healthy (nothing was changed), or a playbook failed.
     """
-    cluster = work.cluster
+    cluster = operation.cluster
     host = find(cluster, node) if node else _saved_prometheus_node(cluster) or find(cluster, None)
-    work.require(consul.CHECKS[:1])
+    operation.require(consul.CHECKS[:1])
     _declare(cluster.store, host)
-    work.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
-    work.play("monitoring")
-    if findings := monitoring.targets(host).settle(work.view, SETTLE_TIMEOUT):
+    operation.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
+    operation.play("monitoring")
+    if findings := monitoring.targets(host).settle(operation.view, SETTLE_TIMEOUT):
         lines = "".join(f"\n  {finding}" for finding in findings)
         raise MachineError(
             f"Prometheus is installed, but some metrics are missing "

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Self
 
 from provision.cluster import consul_tls
 from provision.cluster.cluster import Cluster, call_module, target
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.errors import MachineError
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool

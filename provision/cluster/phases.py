@@ -11,7 +11,7 @@ from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.transport.session import Sessions
 
 
-class Work(Protocol):
+class PhaseContext(Protocol):
     """The data that the phases of a command share."""
 
     @property
@@ -21,11 +21,11 @@ class Work(Protocol):
     def output(self) -> CommandOutput: ...
 
 
-Shared = TypeVar("Shared", bound=Work)
+Context = TypeVar("Context", bound=PhaseContext)
 
 
 @dataclass(frozen=True, slots=True)
-class Phase(Generic[Shared]):
+class Phase(Generic[Context]):
     """A step of a command.
 
     Parameters:
@@ -35,13 +35,13 @@ class Phase(Generic[Shared]):
     """
 
     title: str
-    run: Callable[[Shared, PhaseOutput], None]
+    run: Callable[[Context, PhaseOutput], None]
     changes: Sequence[str] = ()
 
 
 def run_phases(
-    phases: Sequence[Phase[Shared] | Sequence[Phase[Shared]]],
-    work: Shared,
+    phases: Sequence[Phase[Context] | Sequence[Phase[Context]]],
+    context: Context,
     *,
     dry_run: bool = False,
 ) -> dict[str, float]:
@@ -56,14 +56,14 @@ def run_phases(
     """
     durations: dict[str, float] = {}
 
-    def run(phase: Phase[Shared], output: PhaseOutput) -> None:
+    def run(phase: Phase[Context], output: PhaseOutput) -> None:
         with output:
-            phase.run(work, output)
+            phase.run(context, output)
         durations[phase.title] = output.ended - output.began
 
     for step in phases:
         parallel = [step] if isinstance(step, Phase) else step
-        outputs = [work.output.phase(phase.title, list_changes=dry_run) for phase in parallel]
+        outputs = [context.output.phase(phase.title, list_changes=dry_run) for phase in parallel]
         with ThreadPoolExecutor() as pool:
             futures = [
                 pool.submit(run, phase, output)
@@ -74,6 +74,6 @@ def run_phases(
                 for future in futures:
                     future.result()
             except KeyboardInterrupt:
-                work.sessions.close()  # ends the other phases
+                context.sessions.close()  # ends the other phases
                 raise
     return durations

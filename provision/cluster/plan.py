@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster, declared_shape
-from provision.cluster.plays import Changes, PlaybookFailed, run_playbooks
+from provision.cluster.playbooks import Changes, PlaybookFailed, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.shape import Shape
 from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, RESTART_HANDLER
@@ -39,7 +39,7 @@ class Plan:
     """The changes that bring a cluster to a new shape, in order.
 
     Parameters:
-        before: the present shape; None if the cluster does not exist.
+        before: the current shape; None if the cluster does not exist.
         after: the new shape.
     """
 
@@ -126,7 +126,7 @@ def _dry_run(
         if titles:
             yield Change(verb, node, ", ".join(titles))
         if CONFIG_CHECK_TASK in changes.by_host.get(node, ()):
-            yield Change("restart", node, "its Docker Engine, after its tasks moved to other nodes")
+            yield Change("restart", node, "move its tasks to other nodes, then restart Docker")
 
 
 def plan_of(store: ClusterStore, state: ClusterState | None, after: Shape) -> Plan:

@@ -22,7 +22,7 @@ def declare(options: Mapping[str, Any], present: Shape | None, cluster: str) -> 
     Parameters:
         options: the options of ``Shape.declare``, ``release`` for new nodes, and ``node_releases``,
             which maps nodes to releases.
-        present: the cluster's present shape; None if no machine exists.
+        present: the cluster's current shape; None if no machine exists.
 
     Raises:
         UsageError: a release or node does not exist, or an existing machine has a different

@@ -38,7 +38,7 @@ def replace(
             raises an error to cancel the replacement.
         force: replace the node even if it does not answer.
         wait: seconds to wait for its tasks to run on other nodes.
-        release: the Debian release of the new machine. None keeps the present one.
+        release: the Debian release of the new machine. None keeps the current one.
 
     Raises:
         UsageError: a quorum would be lost, the node does not answer, or it is an existing server.
@@ -50,8 +50,8 @@ def replace(
         progress=lambda line: output.progress("", line),
         subscribers=[output],
         complete=False,
-    ) as work:
-        cluster, old = work.cluster, work.cluster.node(node)
+    ) as operation:
+        cluster, old = operation.cluster, operation.cluster.node(node)
         if old.name in {entry.name for entry in cluster.shape.named if entry.driver == "static"}:
             raise UsageError(
                 f"{old.name} is an existing server, which provision cannot create again",
@@ -62,7 +62,7 @@ def replace(
         if release is not None:
             shape = with_release(shape, cluster.name, old.name, release)
         approve([f"{old.name}: its machine with all its volumes"])
-        state = remove_from_clusters(work, old, force=force, force_cost=True, wait=wait)
+        state = remove_from_clusters(operation, old, force=force, force_cost=True, wait=wait)
         cluster.driver.destroy(cluster.spec, old.name)
         forget(cluster, old.name)
         cluster.endpoints.pop(old.name, None)

@@ -104,8 +104,8 @@ class Shape:
         """Return the shape that options and provision.yaml declare.
 
         Parameters:
-            options: option values. None keeps the present or default value.
-            present: the cluster's present shape, or None for a new cluster.
+            options: option values. None keeps the current or default value.
+            present: the cluster's current shape, or None for a new cluster.
 
         Raises:
             UsageError: the shape is impossible, or would change existing machines.
@@ -170,7 +170,7 @@ class Shape:
         Present managers keep their role. If more are needed, the first workers become managers.
 
         Parameters:
-            managers: the number of managers. None keeps the present number if possible.
+            managers: the number of managers. None keeps the current number if possible.
         """
         is_consecutive = tuple(numbers) == tuple(range(1, len(numbers) + 1))
         indexes = (*numbers, *(entry.index for entry in named))

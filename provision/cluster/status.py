@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from provision.cluster import consul_tls, tls
+from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
@@ -200,7 +200,7 @@ class Status:
     cluster: Cluster
     nodes: Sequence[NodeStatus]
     checks: Sequence[CheckStatus]
-    certificates: Sequence[tls.Expiry]
+    certificates: Sequence[docker_tls.Expiry]
     origin: Origin | None = None
 
     @property
@@ -257,7 +257,7 @@ def status(workspace: Path, name: str) -> Status:
             rows = ask_nodes(view, rows)
             checks = list(results)
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
-    expiries = [*tls.expiries(cluster), *consul_tls.expiries(cluster)]
+    expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
     return Status(cluster, rows, checks, certificates, origins.read(cluster.store))
 

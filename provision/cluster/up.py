@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import consul_tls, preflight, tls
+from provision.cluster import consul_tls, docker_tls, preflight
 from provision.cluster.cluster import Cluster, declared_shape
 from provision.cluster.creation import create_missing, prepare
 from provision.cluster.images.bake import with_baked_images
@@ -17,7 +17,7 @@ from provision.cluster.nodes.removal import reduce
 from provision.cluster.operation import Operation, SwarmOperation, convert_no_answer
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plan import Plan, plan_of
-from provision.cluster.plays import Changes, run_playbooks
+from provision.cluster.playbooks import Changes, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.servers import check_host_names, require_free
 from provision.cluster.shape import Shape
@@ -35,7 +35,7 @@ from provision.verify.checks.swarm import swarm_of
 
 
 @dataclass(slots=True)
-class Work:
+class UpContext:
     """The data that the phases of `up` share.
 
     Parameters:
@@ -58,7 +58,7 @@ class Work:
     machines: Mapping[str, str] = field(default_factory=dict)
 
 
-def phases() -> list[Phase[Work]]:
+def phases() -> list[Phase[UpContext]]:
     """Return the phases of `up`, in order."""
     return [
         Phase("Leaving nodes", remove_nodes, changes=("promote", "demote", "remove")),
@@ -106,8 +106,8 @@ def up(
 
     Parameters:
         options: nodes, managers, cpus, memory (MiB), disk (GiB), subnet, image, release,
-            node_releases, named, insecure_consul. None keeps the present value.
-        driver: the name of a driver, or ``auto``; None for the cluster's present driver.
+            node_releases, named, insecure_consul. None keeps the current value.
+        driver: the name of a driver, or ``auto``; None for the cluster's current driver.
         driver_options: new options of the driver. The cluster keeps its other options.
         output: shows the phases.
         install: whether to install Docker and Consul.
@@ -140,56 +140,56 @@ def up(
             approve(plan)
         specs = cluster.shape.specs(name)
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
-        work = Work(plan, cluster, sessions, output, specs, wait, install)
-        seconds = run_phases(phases(), work)
+        context = UpContext(plan, cluster, sessions, output, specs, wait, install)
+        seconds = run_phases(phases(), context)
         cluster.project.store_variables(store)
-        return Up(cluster, work.machines, _joined_nodes(work) if install else (), seconds)
+        return Up(cluster, context.machines, _joined_nodes(context) if install else (), seconds)
 
 
-def remove_nodes(work: Work, output: PhaseOutput) -> None:
+def remove_nodes(context: UpContext, output: PhaseOutput) -> None:
     """Remove and demote nodes according to the plan, one at a time."""
-    if not work.plan.reduces:
+    if not context.plan.reduces:
         return
-    state = work.cluster.store.read()
+    state = context.cluster.store.read()
     assert state is not None
-    present_cluster = Cluster.from_state(work.cluster.store, state)
+    present_cluster = Cluster.from_state(context.cluster.store, state)
     operation = Operation(
-        present_cluster, work.sessions, lambda line: output.progress("", line), [output]
+        present_cluster, context.sessions, lambda line: output.progress("", line), [output]
     )
     with convert_no_answer():
-        reduce(operation, work.plan, wait=work.wait)
-    work.cluster.endpoints = present_cluster.endpoints
+        reduce(operation, context.plan, wait=context.wait)
+    context.cluster.endpoints = present_cluster.endpoints
     counts = {
-        "removed": len(work.plan.nodes("remove")),
-        "demoted": len(work.plan.nodes("demote")),
-        "promoted": len(work.plan.nodes("promote")),
+        "removed": len(context.plan.nodes("remove")),
+        "demoted": len(context.plan.nodes("demote")),
+        "promoted": len(context.plan.nodes("promote")),
     }
     output.result = ", ".join(f"{count} {verb}" for verb, count in counts.items() if count)
 
 
-def prepare_image(work: Work, output: PhaseOutput) -> None:
+def prepare_image(context: UpContext, output: PhaseOutput) -> None:
     """Prepare the network and the image of new machines.
 
     For containers, Docker and Consul are installed only once, in an image that all nodes use.
     """
-    prepare(work.cluster, work.specs, output.progress)
-    if work.install:
-        work.specs = with_baked_images(
-            work.cluster,
-            work.specs,
-            work.cluster.variables,
+    prepare(context.cluster, context.specs, output.progress)
+    if context.install:
+        context.specs = with_baked_images(
+            context.cluster,
+            context.specs,
+            context.cluster.variables,
             progress=output.progress,
             subscribers=[output],
         )
-    new_specs = [spec for spec in work.specs if spec.name not in work.cluster.endpoints]
+    new_specs = [spec for spec in context.specs if spec.name not in context.cluster.endpoints]
     output.result = ", ".join(dict.fromkeys(spec.image for spec in new_specs if spec.image))
 
 
-def create_machines(work: Work, output: PhaseOutput) -> None:
+def create_machines(context: UpContext, output: PhaseOutput) -> None:
     """Create or start machines that are not running, and issue the certificates of all nodes."""
-    names = create_missing(work.cluster, work.specs, output.progress)
-    servers = {entry.name for entry in work.cluster.shape.named if entry.driver == "static"}
-    stopped = work.plan.nodes("start")
+    names = create_missing(context.cluster, context.specs, output.progress)
+    servers = {entry.name for entry in context.cluster.shape.named if entry.driver == "static"}
+    stopped = context.plan.nodes("start")
 
     def change(name: str) -> str:
         if name not in names:
@@ -198,20 +198,20 @@ def create_machines(work: Work, output: PhaseOutput) -> None:
             return "started"
         return "adopted" if name in servers else "created"
 
-    work.machines = {spec.name: change(spec.name) for spec in work.specs}
-    tls.ensure(work.cluster)
-    consul_tls.ensure(work.cluster)
-    counts = Counter(work.machines.values())
+    context.machines = {spec.name: change(spec.name) for spec in context.specs}
+    docker_tls.ensure(context.cluster)
+    consul_tls.ensure(context.cluster)
+    counts = Counter(context.machines.values())
     changes = ("created", "adopted", "started", "running")
     output.result = ", ".join(f"{counts[name]} {name}" for name in changes if counts[name])
 
 
-def connect(work: Work, output: PhaseOutput) -> None:
+def connect(context: UpContext, output: PhaseOutput) -> None:
     """Open the SSH sessions to all nodes. The error lists all nodes that do not answer."""
-    if not work.install:
+    if not context.install:
         return
-    view = work.cluster.view(work.sessions)
-    adopted = [entry.name for entry in work.cluster.shape.named if entry.driver == "static"]
+    view = context.cluster.view(context.sessions)
+    adopted = [entry.name for entry in context.cluster.shape.named if entry.driver == "static"]
     if findings := view.for_each(view.nodes, view.check_connection) or check_host_names(
         view, adopted
     ):
@@ -219,40 +219,42 @@ def connect(work: Work, output: PhaseOutput) -> None:
             "; ".join(map(str, findings)),
             hint="run `provision status` to see the machines, then `provision up` to continue",
         )
-    preflight.warn(work.cluster.store, view, output.progress)
+    preflight.warn(context.cluster.store, view, output.progress)
 
 
-def install(work: Work, output: PhaseOutput) -> None:
+def install(context: UpContext, output: PhaseOutput) -> None:
     """Run the install playbook on all nodes, then restart outdated Engines one by one."""
-    if not work.install:
+    if not context.install:
         return
     changes = Changes()
-    is_new = "running" not in work.machines.values()
+    is_new = "running" not in context.machines.values()
     run_playbooks(
-        work.cluster,
+        context.cluster,
         ["install"],
-        sessions=work.sessions,
+        sessions=context.sessions,
         subscribers=[output, changes],
         # Existing nodes must be drained before Docker restarts.
-        variables={"docker_restart": is_new, **work.cluster.variables},
+        variables={"docker_restart": is_new, **context.cluster.variables},
     )
     outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]
     if outdated and not is_new:
         operation = SwarmOperation(
-            work.cluster, work.sessions, lambda line: output.progress("", line), [output]
+            context.cluster, context.sessions, lambda line: output.progress("", line), [output]
         )
         with convert_no_answer():
-            restart_outdated(operation, outdated, wait=work.wait)
+            restart_outdated(operation, outdated, wait=context.wait)
     output.result = f"{output.nodes}, {output.changes}"
 
 
-def _joined_nodes(work: Work) -> list[str]:
+def _joined_nodes(context: UpContext) -> list[str]:
     """Return the nodes that are already in the swarm with their final role."""
-    view = work.cluster.view(work.sessions)
+    view = context.cluster.view(context.sessions)
     # New nodes have not joined this swarm. Adopted servers may belong to another one.
-    pending = {name for name, change in work.machines.items() if change in ("created", "adopted")}
-    if not work.plan.reduces:
-        pending.update(work.plan.nodes("promote"))
+    pending = {
+        name for name, change in context.machines.items() if change in ("created", "adopted")
+    }
+    if not context.plan.reduces:
+        pending.update(context.plan.nodes("promote"))
 
     def is_member(node: Node) -> bool:
         with suppress(NoAnswer):

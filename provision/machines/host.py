@@ -16,8 +16,8 @@ from provision.errors import MachineError
 from provision.machines import capabilities, host_limits
 from provision.machines.debian_sources import host_mirror
 from provision.machines.docker.engine import Engine
+from provision.machines.docker.engine_host import enforces_disk
 from provision.machines.docker.node_image import base_image
-from provision.machines.docker.resources import enforces_disk
 from provision.machines.releases import DEFAULT_RELEASE
 
 Status = Literal["ok", "warn", "fail"]

@@ -1,10 +1,11 @@
-"""Locations of a cluster's files.
+"""Locations of a cluster's files, and of the files that all clusters of a user share.
 
 This module is separate from the store, whose imports would add 14 ms to each playbook run.
 """
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 WORKSPACE = ".provision"
@@ -20,3 +21,10 @@ def cluster_folder(root: Path, name: str) -> Path:
 def cluster_names(root: Path) -> list[str]:
     """Return the names of all clusters in a workspace, sorted."""
     return sorted(path.parent.name for path in root.glob("clusters/*/state.json"))
+
+
+def cache_directory() -> Path:
+    """Return the cache folder, and create it if necessary."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "provision"
+    cache.mkdir(parents=True, exist_ok=True)
+    return cache

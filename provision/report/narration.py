@@ -14,7 +14,6 @@ from typing import Any, NamedTuple
 
 from provision.errors import Location
 from provision.located import location_of
-from provision.report.diffs import diff_lines
 from provision.report.results import (
     failure_message,
     long_output,
@@ -22,7 +21,7 @@ from provision.report.results import (
     serialized,
     warning_texts,
 )
-from provision.report.text import indent, plain_value, seconds
+from provision.report.text import diff_lines, indent, plain_value, seconds
 from provision.runner import events
 from provision.runner.events import Event, RunFinished, Status, Tally
 from provision.terminal import clean

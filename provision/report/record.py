@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from provision.report.diffs import diff_lines
 from provision.report.results import details, failure_message, message
+from provision.report.text import diff_lines
 from provision.runner import events
 from provision.runner.events import Event, Status, Tally
 

@@ -1,7 +1,8 @@
-"""Convert values to text for terminals and reports."""
+"""Convert values and diffs to text for terminals and reports."""
 
 from __future__ import annotations
 
+import difflib
 import json
 import math
 from collections.abc import Mapping
@@ -89,3 +90,45 @@ def seconds(duration: float) -> str:
     if whole < 60:
         return f"{whole} s"
     return f"{whole // 60} min {whole % 60} s"
+
+
+def diff_lines(diff: Any) -> list[str]:
+    """Return the lines of a unified diff, or an empty list if nothing differs.
+
+    Parameters:
+        diff: a mapping with before, after and their headers, a mapping with ``prepared`` text, or a
+            list of such mappings.
+    """
+    if isinstance(diff, (list, tuple)):
+        return [line for entry in diff for line in diff_lines(entry)]
+    if not isinstance(diff, Mapping):
+        return []
+    if diff.get("prepared"):
+        return clean(str(diff["prepared"])).rstrip("\n").split("\n")
+    if "before" not in diff and "after" not in diff:
+        return []
+    before, after = _lines(diff.get("before")), _lines(diff.get("after"))
+    lines = difflib.unified_diff(
+        before,
+        after,
+        _header("before", diff.get("before_header")),
+        _header("after", diff.get("after_header")),
+        lineterm="",
+    )
+    return [line.rstrip("\n") for line in lines]
+
+
+def _header(label: str, name: Any) -> str:
+    return f"{label}: {clean(str(name))}" if name else label
+
+
+def _lines(value: Any) -> list[str]:
+    if value is None or value == "":
+        return []
+    text = clean(value) if isinstance(value, str) else as_json(value, indented=True)
+    lines = text.split("\n")
+    if lines[-1] == "":
+        return lines[:-1]
+    if isinstance(value, str):
+        return [*lines[:-1], lines[-1] + "\n\\ No newline at end of file"]
+    return lines

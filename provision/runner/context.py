@@ -43,7 +43,6 @@ class TaskContext:
         before_call: Called with each request before it is sent, or with None by an action that
             makes several calls. `strategies.pipelining` uses it.
         opened: The session, once a call has opened it.
-        sent: The reply to the task's call, if the call was sent before the task's turn.
     """
 
     play: PlayState
@@ -67,7 +66,6 @@ class TaskContext:
     on_output: Callable[[str], None] | None = None
     delegate: str | None = None
     before_call: Callable[[Request | None], None] | None = None
-    sent: Future[Reply] | None = None
     opened: Session | None = None
     _connection: Connection | None = None
 

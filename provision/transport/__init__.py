@@ -2,5 +2,5 @@
 
 ``pool`` keeps one session per ``target`` and opens it over ``ssh`` or a ``local`` process.
 ``startup`` sends the ``payload`` and starts the agent, and ``agent_session`` exchanges requests and
-replies with it. ``remote`` holds the same sessions on the workers of a Dask cluster.
+replies with it. ``dask`` holds the same sessions on the workers of a Dask cluster.
 """

@@ -20,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.machines.cache import cache_directory
+from provision.machines.places import cache_directory
 from provision.machines.vagrant import box as vagrant_box
 from provision.machines.vagrant import box_files as vagrant_box_files
 from provision.resources import resource

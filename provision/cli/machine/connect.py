@@ -165,10 +165,10 @@ def config(ctx: click.Context, /, name: str | None) -> None:
     Examples:
       docker $(provision machine config swarm-node-1) ps
     """
-    from provision.cluster import tls
+    from provision.cluster import docker_tls
 
     machine = find_machine(ctx, name)
-    files = tls.client_files(machine.cluster, machine.name)
+    files = docker_tls.client_files(machine.cluster, machine.name)
     click.echo("--tlsverify")
     click.echo(f"--tlscacert={shlex.quote(str(files.authority[0]))}")
     click.echo(f"--tlscert={shlex.quote(str(files.client[0]))}")

@@ -86,7 +86,7 @@ def inspect(cluster: Cluster, file: Path) -> str:
     return _run(cluster, find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
-def restore(work: ConsulOperation, file: Path) -> None:
+def restore(operation: ConsulOperation, file: Path) -> None:
     """Replace Consul's state with that of a snapshot.
 
     If the snapshot is from another cluster, this cluster's tokens are added to it.
@@ -96,28 +96,28 @@ def restore(work: ConsulOperation, file: Path) -> None:
         MachineError: the file is not a complete snapshot, Consul refuses it, or Consul is not
             healthy afterwards.
     """
-    cluster = work.cluster
+    cluster = operation.cluster
     inspect(cluster, file)
-    work.require([consul.leader, consul.autopilot])
+    operation.require([consul.leader, consul.autopilot])
     server = find(cluster, None)
     _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
-    work.progress("restored the snapshot; updating tokens and agents")
-    is_foreign = cluster.consul is not None and not _knows_token(work, server)
+    operation.progress("restored the snapshot; updating tokens and agents")
+    is_foreign = cluster.consul is not None and not _knows_token(operation, server)
     if is_foreign:
-        _create_management_token(work, server)
+        _create_management_token(operation, server)
     # The snapshot may contain another certificate authority, from which clients need certificates.
-    work.play("consul", {"consul_restart": is_foreign})
-    work.settle()
+    operation.play("consul", {"consul_restart": is_foreign})
+    operation.settle()
 
 
-def _knows_token(work: ConsulOperation, server: Node) -> bool:
+def _knows_token(operation: ConsulOperation, server: Node) -> bool:
     """Return whether Consul accepts this cluster's management token."""
-    return consul_api.request(work.view, server, "/v1/acl/token/self").status == 200
+    return consul_api.request(operation.view, server, "/v1/acl/token/self").status == 200
 
 
-def _create_management_token(work: ConsulOperation, server: Node) -> None:
+def _create_management_token(operation: ConsulOperation, server: Node) -> None:
     """Restart the leader, because Consul creates the configured token after an election."""
-    view = work.view
+    view = operation.view
     if findings := consul.leader.settle(view, SETTLE_TIMEOUT):
         raise MachineError(
             "; ".join(map(str, findings)),
@@ -126,9 +126,9 @@ def _create_management_token(work: ConsulOperation, server: Node) -> None:
     address = consul_api.json(view, server, "/v1/status/leader", action="ask for the Consul leader")
     for candidate in view.servers:
         if f"{candidate.address}:8300" == address:
-            work.run(candidate, "systemctl restart consul")
+            operation.run(candidate, "systemctl restart consul")
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while not _knows_token(work, server):
+    while not _knows_token(operation, server):
         if time.monotonic() > deadline:
             raise MachineError(
                 "Consul does not accept the cluster's management token after the restore",

@@ -48,7 +48,7 @@ def quorum(view: ClusterView) -> Quorum | None:
     return None
 
 
-def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = True) -> None:
+def leave(operation: Operation, node: Node, *, is_reachable: bool, disable: bool = True) -> None:
     """Remove a node from Consul. This does nothing if the node is not a member.
 
     Parameters:
@@ -58,14 +58,14 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
     Raises:
         MachineError: the other servers still have entries for the node.
     """
-    server = _server_with_leader(work.view, exclude=node)
+    server = _server_with_leader(operation.view, exclude=node)
     if server is None:
         return
     if is_reachable:
-        _stop_agent(work, node)
-        work.run(node, f"systemctl {'disable --now' if disable else 'stop'} --quiet consul")
+        _stop_agent(operation, node)
+        operation.run(node, f"systemctl {'disable --now' if disable else 'stop'} --quiet consul")
     deadline = time.monotonic() + REMOVAL_TIMEOUT
-    while entries := _remaining_entries(work.view, server, node):
+    while entries := _remaining_entries(operation.view, server, node):
         if time.monotonic() > deadline:
             raise MachineError(
                 f"Consul still has entries for {node.name}: "
@@ -75,14 +75,14 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, disable: bool = Tr
         for entry in entries:
             if entry.path:
                 consul_api.request(
-                    work.view, server, entry.path, method=entry.method, body=entry.body
+                    operation.view, server, entry.path, method=entry.method, body=entry.body
                 )
         time.sleep(1)
 
 
-def forget_raft(work: Operation, node: Node) -> None:
+def forget_raft(operation: Operation, node: Node) -> None:
     """Remove a former server's raft data, which would prevent it from becoming a server again."""
-    work.run(node, f"rm -rf {data_directory(work.cluster, node)}/raft")
+    operation.run(node, f"rm -rf {data_directory(operation.cluster, node)}/raft")
 
 
 class _Entry(NamedTuple):
@@ -126,9 +126,9 @@ def _entries(view: ClusterView, server: Node, node: Node) -> Iterator[_Entry]:
             yield _Entry("a node of the catalog", path, body=body)
 
 
-def _stop_agent(work: Operation, node: Node) -> None:
+def _stop_agent(operation: Operation, node: Node) -> None:
     """Tell a node's agent to leave, if it is running, and wait until it has stopped."""
-    view = work.view
+    view = operation.view
     consul_api.request(view, node, "/v1/agent/leave", method="PUT")
     deadline = time.monotonic() + STOP_TIMEOUT
     while _is_agent_running(view, node) and time.monotonic() < deadline:

@@ -42,7 +42,7 @@ class Loss:
         return lines
 
 
-def assess(work: ConsulOperation) -> Loss:
+def assess(operation: ConsulOperation) -> Loss:
     """Find the servers that still have their data.
 
     Raises:
@@ -50,15 +50,15 @@ def assess(work: ConsulOperation) -> Loss:
     """
     survivors: list[tuple[Node, str]] = []
     lost: list[tuple[Node, str]] = []
-    view = work.view
+    view = operation.view
     for server in view.servers:
         leader = consul_api.request(view, server, "/v1/status/leader").body.strip()
-        if leader not in ("", '""') and _accepts_writes(work, server):
+        if leader not in ("", '""') and _accepts_writes(operation, server):
             raise UsageError(
                 f"Consul has a quorum, because {server.name} follows the leader {leader}",
                 hint="run `provision bootstrap consul` to repair the other servers",
             )
-        directory = data_directory(work.cluster, server)
+        directory = data_directory(operation.cluster, server)
         script = f"cat {directory}/node-id; test -f {directory}/raft/raft.db"
         result = view.run(server, "sh", "-ec", script)
         if result.rc == 0:
@@ -74,7 +74,7 @@ def assess(work: ConsulOperation) -> Loss:
     return Loss(survivors, lost)
 
 
-def recover(work: ConsulOperation, loss: Loss) -> None:
+def recover(operation: ConsulOperation, loss: Loss) -> None:
     """Form a cluster from the remaining servers.
 
     Raises:
@@ -87,28 +87,28 @@ def recover(work: ConsulOperation, loss: Loss) -> None:
         ]
     )
     for node, _ in loss.survivors:
-        work.run(node, "systemctl stop consul")
+        operation.run(node, "systemctl stop consul")
     for node, _ in loss.survivors:
-        path = f"{data_directory(work.cluster, node)}/raft/peers.json"
-        work.run(node, f"install -o consul -g consul -m 0600 /dev/stdin {path}", stdin=peers)
+        path = f"{data_directory(operation.cluster, node)}/raft/peers.json"
+        operation.run(node, f"install -o consul -g consul -m 0600 /dev/stdin {path}", stdin=peers)
     for node, _ in loss.survivors:
-        work.run(node, "systemctl start --no-block consul")
+        operation.run(node, "systemctl start --no-block consul")
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while not all(_accepts_writes(work, node) for node, _ in loss.survivors):
+    while not all(_accepts_writes(operation, node) for node, _ in loss.survivors):
         if time.monotonic() > deadline:
             raise MachineError(
                 f"the servers have no leader after {SETTLE_TIMEOUT:g} s",
                 hint="run `journalctl -u consul` on the servers to see why",
             )
         time.sleep(0.5)
-    work.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
+    operation.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
 
 
-def _accepts_writes(work: ConsulOperation, server: Node) -> bool:
+def _accepts_writes(operation: ConsulOperation, server: Node) -> bool:
     """Return whether a write succeeds. A server may report a leader that does not exist anymore."""
     key = "/v1/kv/provision/probe/quorum"
-    response = consul_api.request(work.view, server, key, method="PUT", body="1")
+    response = consul_api.request(operation.view, server, key, method="PUT", body="1")
     if response.body.strip() != "true":
         return False
-    consul_api.request(work.view, server, key, method="DELETE")
+    consul_api.request(operation.view, server, key, method="DELETE")
     return True

@@ -23,49 +23,51 @@ _ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 """The token of anonymous requests. It cannot be removed."""
 
 
-def gossip(work: ConsulOperation) -> None:
+def gossip(operation: ConsulOperation) -> None:
     """Install a new gossip key on all nodes, use it, and remove the old one.
 
     https://developer.hashicorp.com/consul/api-docs/operator/keyring
     """
     # A node that does not answer would not get the new key, and could not join again.
-    work.require([consul.leader, consul.members])
-    store, server = work.cluster.store, work.view.servers[0]
+    operation.require([consul.leader, consul.members])
+    store, server = operation.cluster.store, operation.view.servers[0]
     new_key = new_secret()
-    _change_keyring(work, server, "POST", new_key)
-    work.progress("installed the new gossip key")
-    _wait_for_key(work, server, new_key)
+    _change_keyring(operation, server, "POST", new_key)
+    operation.progress("installed the new gossip key")
+    _wait_for_key(operation, server, new_key)
     store.write_secrets({**store.read_secrets(), GOSSIP_KEY: new_key})
-    _change_keyring(work, server, "PUT", new_key)
-    work.progress("all nodes use the new gossip key")
-    work.play("consul")
-    for old_key in sorted(_keys(work, server) - {new_key}):
-        _change_keyring(work, server, "DELETE", old_key)
-    work.progress("removed the old gossip key")
-    work.settle()
+    _change_keyring(operation, server, "PUT", new_key)
+    operation.progress("all nodes use the new gossip key")
+    operation.play("consul")
+    for old_key in sorted(_keys(operation, server) - {new_key}):
+        _change_keyring(operation, server, "DELETE", old_key)
+    operation.progress("removed the old gossip key")
+    operation.settle()
 
 
-def tokens(work: ConsulOperation) -> None:
+def tokens(operation: ConsulOperation) -> None:
     """Replace the tokens of all agents and of the operator.
 
     Raises:
         UsageError: Consul has no ACLs in this cluster.
     """
-    if work.cluster.consul is None:
+    if operation.cluster.consul is None:
         raise UsageError("this cluster's Consul has no ACLs, so there are no tokens")
-    work.require(consul.checks(work.cluster.consul))
-    store = work.cluster.store
+    operation.require(consul.checks(operation.cluster.consul))
+    store = operation.cluster.store
     new_seed = new_secret()
-    authority = work.cluster.consul.management
-    work.play("consul_tokens", {"consul_acl_seed": new_seed, "consul_authority_token": authority})
-    work.progress("created new tokens")
+    authority = operation.cluster.consul.management
+    operation.play(
+        "consul_tokens", {"consul_acl_seed": new_seed, "consul_authority_token": authority}
+    )
+    operation.progress("created new tokens")
     store.write_secrets({**store.read_secrets(), ACL_SEED: new_seed})
-    work.play("consul")
-    work.progress("all agents use the new tokens; removed the old ones")
-    work.settle()
+    operation.play("consul")
+    operation.progress("all agents use the new tokens; removed the old ones")
+    operation.settle()
 
 
-def certs(work: ConsulOperation, *, authority: bool = False) -> None:
+def certs(operation: ConsulOperation, *, authority: bool = False) -> None:
     """Issue new certificates for all servers and the operator.
 
     Parameters:
@@ -75,16 +77,16 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
     Raises:
         UsageError: Consul has no TLS in this cluster.
     """
-    cluster = work.cluster
+    cluster = operation.cluster
     if cluster.consul is None:
         raise UsageError("this cluster's Consul has no TLS, so there are no certificates")
-    work.require(consul.checks(cluster.consul))
+    operation.require(consul.checks(cluster.consul))
     store, files = cluster.store, consul_tls.files_of(cluster.store)
     if not authority:
         consul_tls.ensure(cluster, renew=True)
-        work.play("consul")
-        work.progress("all servers have new certificates")
-        work.settle()
+        operation.play("consul")
+        operation.progress("all servers have new certificates")
+        operation.settle()
         return
     # The first certificate in ca.pem belongs to the authority that signs. The new authority is
     # saved in separate files, so that it is reused if the rotation is interrupted and run again.
@@ -97,49 +99,49 @@ def certs(work: ConsulOperation, *, authority: bool = False) -> None:
     assert old_authority is not None
     if new_authority.key != old_authority.key:
         store.write_file(files.authority[0], old_authority.certificate + new_authority.certificate)
-        work.play("consul")
-        work.progress("all nodes also trust the new certificate authority")
+        operation.play("consul")
+        operation.progress("all nodes also trust the new certificate authority")
         combined = x509.Pair(
             new_authority.certificate + old_authority.certificate, new_authority.key
         )
         files.write(store.write_file, files.authority, combined)
     consul_tls.ensure(cluster)
-    work.play("consul")
-    work.progress("all servers have certificates from the new authority")
+    operation.play("consul")
+    operation.progress("all servers have certificates from the new authority")
     store.write_file(files.authority[0], new_authority.certificate)
-    work.play("consul")
+    operation.play("consul")
     for path in next_authority:
         path.unlink()
-    work.progress("no node trusts the old authority anymore")
-    work.settle()
+    operation.progress("no node trusts the old authority anymore")
+    operation.settle()
 
 
-def every_secret(work: ConsulOperation) -> None:
+def every_secret(operation: ConsulOperation) -> None:
     """Replace all secrets of Consul that a person with access to the cluster has seen.
 
     Tokens that provision did not create stay valid, because programs may use them. The output lists
     them.
     """
     # Replace the certificates first: without a valid one, the old management token is useless.
-    certs(work, authority=True)
-    tokens(work)
-    gossip(work)
+    certs(operation, authority=True)
+    tokens(operation)
+    gossip(operation)
     acl_tokens = consul_api.json(
-        work.view, work.view.servers[0], "/v1/acl/tokens", action="list the ACL tokens"
+        operation.view, operation.view.servers[0], "/v1/acl/tokens", action="list the ACL tokens"
     )
     for token in acl_tokens:
         description, accessor = token["Description"], token["AccessorID"]
         if accessor != _ANONYMOUS and not description.startswith("provision: "):
-            work.progress(
+            operation.progress(
                 f"the token '{description}' is still valid, because provision did not create it; "
                 f"run `provision consul --management acl token delete -id {accessor}` if nobody "
                 "needs it"
             )
 
 
-def _wait_for_key(work: ConsulOperation, server: Node, key: str) -> None:
+def _wait_for_key(operation: ConsulOperation, server: Node, key: str) -> None:
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while key not in _keys(work, server, everywhere=True):
+    while key not in _keys(operation, server, everywhere=True):
         if time.monotonic() > deadline:
             raise MachineError(
                 "some nodes have not accepted the new gossip key; the cluster still uses the old "
@@ -149,11 +151,11 @@ def _wait_for_key(work: ConsulOperation, server: Node, key: str) -> None:
         time.sleep(0.5)
 
 
-def _keys(work: ConsulOperation, server: Node, *, everywhere: bool = False) -> set[str]:
+def _keys(operation: ConsulOperation, server: Node, *, everywhere: bool = False) -> set[str]:
     """Return the gossip keys, or with ``everywhere`` only those that all members have."""
     path, action = "/v1/operator/keyring", "list the gossip keys"
     rings: list[dict[str, Any]] = _retry_keyring(
-        lambda: consul_api.json(work.view, server, path, action=action)
+        lambda: consul_api.json(operation.view, server, path, action=action)
     )
     keys_of_rings = [
         {key for key, count in ring["Keys"].items() if not everywhere or count == ring["NumNodes"]}
@@ -162,11 +164,11 @@ def _keys(work: ConsulOperation, server: Node, *, everywhere: bool = False) -> s
     return set.intersection(*keys_of_rings) if everywhere else set.union(*keys_of_rings)
 
 
-def _change_keyring(work: ConsulOperation, server: Node, verb: str, key: str) -> None:
+def _change_keyring(operation: ConsulOperation, server: Node, verb: str, key: str) -> None:
     path, action = "/v1/operator/keyring", "change the gossip keys"
     body = {"Key": key}
     _retry_keyring(
-        lambda: consul_api.text(work.view, server, path, action=action, method=verb, body=body)
+        lambda: consul_api.text(operation.view, server, path, action=action, method=verb, body=body)
     )
 
 

@@ -14,7 +14,7 @@ from provision.verify.checks import consul, consul_api
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
 
 
-def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str, str]:
+def upgrade(operation: ConsulOperation, variables: Mapping[str, object]) -> dict[str, str]:
     """Install and restart Consul on one node after another, and return the version of each node.
 
     A snapshot is saved in the cluster's directory first. Nodes that run the requested version are
@@ -28,32 +28,34 @@ def upgrade(work: ConsulOperation, variables: Mapping[str, object]) -> dict[str,
         MachineError: Consul is not healthy before the upgrade or after a node was upgraded.
     """
     requested = str(variables.get("consul_version") or "")
-    work.require(consul.checks(work.cluster.consul))
-    old_versions = versions(work.view)
+    operation.require(consul.checks(operation.cluster.consul))
+    old_versions = versions(operation.view)
     _refuse_older(requested, old_versions)
     nodes = [
-        n for n in _upgrade_order(work.view) if not requested or old_versions[n.name] != requested
+        n
+        for n in _upgrade_order(operation.view)
+        if not requested or old_versions[n.name] != requested
     ]
     if not nodes:
-        work.progress(f"all nodes already run {requested}")
+        operation.progress(f"all nodes already run {requested}")
         return old_versions
     time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
-    file = work.cluster.store.directory / "backups" / f"consul-{time_of_backup}.snap"
-    backup.save(work.cluster, file)
-    work.progress(f"saved a snapshot in {file}")
+    file = operation.cluster.store.directory / "backups" / f"consul-{time_of_backup}.snap"
+    backup.save(operation.cluster, file)
+    operation.progress(f"saved a snapshot in {file}")
     for node in nodes:
-        work.play("consul_upgrade", variables, limit=[node.name])
-        _wait_until_caught_up(work.view, node)
-        version = _version(work.view, node)
-        work.progress(f"{node.name}: {old_versions[node.name]} -> {version}")
+        operation.play("consul_upgrade", variables, limit=[node.name])
+        _wait_until_caught_up(operation.view, node)
+        version = _version(operation.view, node)
+        operation.progress(f"{node.name}: {old_versions[node.name]} -> {version}")
         if requested and version != requested:
             raise MachineError(
                 f"Consul {version} runs instead of {requested}",
                 host=node.name,
                 hint="remove other consul programs from the PATH of the node",
             )
-    work.settle()
-    return versions(work.view)
+    operation.settle()
+    return versions(operation.view)
 
 
 def versions(view: ClusterView) -> dict[str, str]:

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from provision.cluster.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.drills.writers import Writers
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks.workload import Workload, remove_labelled

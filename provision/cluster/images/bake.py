@@ -18,19 +18,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import create_missing, prepare
 from provision.cluster.down import down
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.cluster.shape import MIN_MEMORY, Shape
 from provision.errors import ProvisionError
 from provision.machines import baked_image
-from provision.machines.cache import cache_directory
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
 from provision.machines.driver import MachineSpec, Progress
 from provision.machines.filelock import file_lock
+from provision.machines.places import cache_directory
 from provision.machines.releases import DEFAULT_RELEASE, is_codename
 from provision.machines.store import ClusterStore
 from provision.resources import resource
@@ -220,7 +220,7 @@ def _install(
     specs = cluster.shape.specs(cluster.name)
     prepare(cluster, specs, progress)
     create_missing(cluster, specs, progress)
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     variables = {**variables, "docker_start": False}
     run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables)
 

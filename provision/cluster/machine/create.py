@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import create_missing, prepare
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.located import dump_data
@@ -83,7 +83,7 @@ def create(
             cluster, specs, machine.engine, progress=progress, subscribers=subscribers
         )
         create_missing(cluster, specs, progress)
-        tls.ensure(cluster)
+        docker_tls.ensure(cluster)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
         cluster_machine = ClusterMachine(cluster, machine.name)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, raise_failures
 from provision.cluster.engines import get_over_tls
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
 from provision.cluster.nodes.removal import forget
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.errors import ProvisionError, UsageError
 from provision.machines.driver import MachineState, Progress
 from provision.runner.events import Subscriber
@@ -54,7 +54,7 @@ def _start(
                 f"warning: {grant.name} may still have access; run `provision cluster revoke "
                 f"{grant.name}` again",
             )
-    issued = tls.ensure(cluster).servers
+    issued = docker_tls.ensure(cluster).servers
     raise_failures(failures, "could not be started")
     renewed = [name for name in names if name in issued]
     if renewed:
@@ -152,7 +152,7 @@ def regenerate(
     for group in by_cluster(machines):
         with open_for_change(group) as cluster:
             names = [machine.name for machine in group]
-            issued = tls.ensure(cluster, renew=names, renew_client=client)
+            issued = docker_tls.ensure(cluster, renew=names, renew_client=client)
             for name in issued.servers:
                 progress(name, "new certificate")
             if issued.client:
@@ -174,6 +174,6 @@ def provision(
     """Install and configure Docker as declared. Raises MachineError."""
     for group in by_cluster(machines):
         with open_for_change(group) as cluster:
-            tls.ensure(cluster)
+            docker_tls.ensure(cluster)
             names = [machine.name for machine in group]
             run_playbooks(cluster, ["docker"], subscribers=subscribers, limit=names)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.machines.proxies import download_proxies
 
@@ -22,7 +22,7 @@ def variables(machine: ClusterMachine) -> dict[str, str]:
     Raises:
         UsageError: the certificates are missing, expired, or not for the machine's address.
     """
-    files = tls.client_files(machine.cluster, machine.name)
+    files = docker_tls.client_files(machine.cluster, machine.name)
     return {
         "DOCKER_TLS_VERIFY": "1",
         "DOCKER_HOST": machine.endpoint.engine_url,

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.docker_context import context_name
 from provision.cluster.engines import get_over_tls
@@ -183,12 +183,12 @@ def engine_variables(machine: ClusterMachine) -> dict[str, Any]:
 
 def inspection(lookup: ClusterMachine) -> dict[str, Any]:
     """Return all details in the structure of `docker-machine inspect`."""
-    endpoint, files = lookup.endpoint, tls.TlsFiles.of(lookup.cluster.store)
+    endpoint, files = lookup.endpoint, docker_tls.TlsFiles.of(lookup.cluster.store)
     spec = next(s for s in lookup.cluster.shape.specs(lookup.cluster.name) if s.name == lookup.name)
     machine = lookup.machine()
     certificate, key = files.server(lookup.name)
     adopted = lookup.driver == "static"
-    expiries = {expiry.subject: expiry for expiry in tls.expiries(lookup.cluster)}
+    expiries = {expiry.subject: expiry for expiry in docker_tls.expiries(lookup.cluster)}
     expiry = expiries.get(lookup.name)
     return {
         "Name": lookup.name,
@@ -219,7 +219,7 @@ def inspection(lookup: ClusterMachine) -> dict[str, Any]:
                 "ClientKeyPath": str(files.client[1]),
                 "ServerCertPath": str(certificate),
                 "ServerKeyPath": str(key),
-                "ServerCertSANs": tls.server_names(lookup.cluster, lookup.name),
+                "ServerCertSANs": docker_tls.server_names(lookup.cluster, lookup.name),
                 "ServerCertDaysLeft": int(expiry.days) if expiry else None,
                 "StorePath": str(Path(files.directory)),
             },

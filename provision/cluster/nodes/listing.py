@@ -45,20 +45,20 @@ class Row:
     labels: Mapping[str, str]
 
 
-def rows(work: Operation) -> list[Row]:
+def rows(operation: Operation) -> list[Row]:
     """Return the declared nodes, then other nodes of the swarm.
 
     Raises:
         NoAnswer: no manager answers.
     """
-    view = work.view
+    view = operation.view
     manager = answering_manager(view)
     swarm_members = members(view, manager)
     counts = Counter(str(task.get("NodeID")) for task in active(tasks(view, manager)))
     consul_states = _consul_states(view)
     member_of = {member.name: member for member in swarm_members}
-    specs = work.cluster.shape.specs(work.cluster.name)
-    nodes = [work.cluster.node(spec.name) for spec in specs]
+    specs = operation.cluster.shape.specs(operation.cluster.name)
+    nodes = [operation.cluster.node(spec.name) for spec in specs]
     declared_names = {node.name for node in nodes}
     return [
         *(_row(n, member_of.get(n.name), counts, consul_states.get(n.name)) for n in nodes),

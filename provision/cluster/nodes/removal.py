@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provision.cluster import consul_tls, tls
+from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.docker_context import remove_context
@@ -17,7 +17,7 @@ from provision.machines.driver import MachineState
 from provision.verify.checks.base import Node
 
 
-def reduce(work: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
+def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
     """Promote, demote and remove nodes according to a plan, one at a time.
 
     The shape is saved after each node, so that the same command continues after an interruption.
@@ -30,20 +30,20 @@ def reduce(work: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
         MachineError: a step failed.
     """
     for name in plan.nodes("promote"):
-        promote(work, work.cluster.node(name))
-    leader = cluster_state(work).leader if plan.nodes("demote") or plan.nodes("remove") else ""
+        promote(operation, operation.cluster.node(name))
+    leader = cluster_state(operation).leader if plan.nodes("demote") or plan.nodes("remove") else ""
     for name in sorted(plan.nodes("demote"), key=lambda name: name == leader):
-        demote(work, work.cluster.node(name), force=True)
-    leaving = [work.cluster.node(name) for name in plan.nodes("remove")]
+        demote(operation, operation.cluster.node(name), force=True)
+    leaving = [operation.cluster.node(name) for name in plan.nodes("remove")]
     leaving.sort(key=lambda node: (node.swarm == "manager", node.name == leader))
     for node in leaving:
-        remove(work, node, force_cost=True, wait=wait)
+        remove(operation, node, force_cost=True, wait=wait)
     if leaving:
-        update_consul(work)
+        update_consul(operation)
 
 
 def remove(
-    work: Operation,
+    operation: Operation,
     node: Node,
     *,
     force: bool = False,
@@ -61,72 +61,72 @@ def remove(
         UsageError: a quorum would be lost, or the node does not answer.
         MachineError: a step failed. Run the same command again to continue.
     """
-    remove_from_clusters(work, node, force=force, force_cost=force or force_cost, wait=wait)
-    cluster = work.cluster
-    index = index_of(work, node)
+    remove_from_clusters(operation, node, force=force, force_cost=force or force_cost, wait=wait)
+    cluster = operation.cluster
+    index = index_of(operation, node)
     cluster.driver.destroy(cluster.spec, node.name)
     forget(cluster, node.name)
     cluster.endpoints.pop(node.name, None)
     shape = cluster.shape.with_availability(node.name, "active").with_labels(node.name, {})
     cluster.shape = shape.without(index)
     cluster.save()
-    work.progress(f"{node.name}: removed")
+    operation.progress(f"{node.name}: removed")
 
 
 def remove_from_clusters(
-    work: Operation, node: Node, *, force: bool, force_cost: bool, wait: float = DRAIN_TIMEOUT
+    operation: Operation, node: Node, *, force: bool, force_cost: bool, wait: float = DRAIN_TIMEOUT
 ) -> ClusterState:
     """Remove a node from the swarm and Consul, and return their previous state.
 
     The machine stays. The parameters and errors are the same as for ``remove``.
     """
-    is_reachable = _is_reachable(work, node, force=force)
-    state = cluster_state(work)
+    is_reachable = _is_reachable(operation, node, force=force)
+    state = cluster_state(operation)
     for cost in state.require(node, f"remove {node.name}", force=force_cost):
-        work.progress(cost)
+        operation.progress(cost)
     if state.members is not None:
-        swarm_departure.leave(work, node, is_reachable=is_reachable, wait=wait)
+        swarm_departure.leave(operation, node, is_reachable=is_reachable, wait=wait)
     if state.consul is not None:
-        consul_departure.leave(work, node, is_reachable=is_reachable)
-        work.progress(f"{node.name}: left Consul")
+        consul_departure.leave(operation, node, is_reachable=is_reachable)
+        operation.progress(f"{node.name}: left Consul")
     return state
 
 
 def forget(cluster: Cluster, machine: str) -> None:
     """Remove the local files for a node, such as its certificates and variables."""
-    tls.forget(cluster.store, machine)
+    docker_tls.forget(cluster.store, machine)
     for path in consul_tls.files_of(cluster.store).server(machine):
         path.unlink(missing_ok=True)
     remove_context(ClusterMachine(cluster, machine))
     host_vars(cluster.store, machine).unlink(missing_ok=True)
 
 
-def update_consul(work: Operation) -> None:
+def update_consul(operation: Operation) -> None:
     """Update Consul's configuration and tokens after a removal, if all nodes answer."""
-    view = work.view
-    if cluster_state(work).consul is None:
+    view = operation.view
+    if cluster_state(operation).consul is None:
         return
     if findings := view.for_each(view.nodes, view.check_connection):
         names = ", ".join(finding.node for finding in findings)
-        work.progress(
+        operation.progress(
             f"{names} did not answer; run `provision bootstrap` later to update Consul on all nodes"
         )
         return
-    work.play("consul")
-    work.progress("updated Consul's configuration and tokens")
+    operation.play("consul")
+    operation.progress("updated Consul's configuration and tokens")
 
 
-def _is_reachable(work: Operation, node: Node, *, force: bool) -> bool:
+def _is_reachable(operation: Operation, node: Node, *, force: bool) -> bool:
     """Return whether a node answers.
 
     Raises:
         UsageError: the machine runs, but the node does not answer, and ``force`` is not set.
     """
-    cluster = work.cluster
+    cluster = operation.cluster
     machines = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
     if node.name not in cluster.endpoints or node.name not in machines:
         return False
-    findings = work.view.check_connection(node)
+    findings = operation.view.check_connection(node)
     state = machines[node.name]
     is_running = state not in (MachineState.STOPPED, MachineState.ABSENT)
     if findings and is_running and not force:

@@ -16,7 +16,7 @@ from provision.errors import UsageError
 from provision.verify.checks.base import Node
 
 
-def promote(work: Operation, node: Node) -> None:
+def promote(operation: Operation, node: Node) -> None:
     """Make a node a swarm manager and a Consul server.
 
     The same nodes have both roles, so that both quorums depend on the same nodes.
@@ -24,16 +24,16 @@ def promote(work: Operation, node: Node) -> None:
     Raises:
         MachineError: a step failed. Run the same command again to continue.
     """
-    parts = cluster_state(work).parts
-    cluster = work.cluster
-    cluster.shape = cluster.shape.with_role(index_of(work, node), "manager")
+    parts = cluster_state(operation).parts
+    cluster = operation.cluster
+    cluster.shape = cluster.shape.with_role(index_of(operation, node), "manager")
     cluster.save()
     consul_tls.ensure(cluster)
-    converge(work, parts)
-    work.progress(f"{node.name}: promoted to manager and Consul server")
+    converge(operation, parts)
+    operation.progress(f"{node.name}: promoted to manager and Consul server")
 
 
-def demote(work: Operation, node: Node, *, force: bool = False) -> None:
+def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
     """Make a node a worker and a Consul client.
 
     Parameters:
@@ -43,40 +43,40 @@ def demote(work: Operation, node: Node, *, force: bool = False) -> None:
         UsageError: the cluster would lose its quorum or its fault tolerance.
         MachineError: a step failed. Run the same command again to continue.
     """
-    state = cluster_state(work)
+    state = cluster_state(operation)
     for cost in state.require(node, f"demote {node.name}", force=force):
-        work.progress(cost)
-    if findings := work.view.check_connection(node):
+        operation.progress(cost)
+    if findings := operation.view.check_connection(node):
         raise UsageError(
             f"{node.name} does not answer: {findings[0].reason}",
             hint=f"run `provision node remove --force {node.name}` to remove it anyway",
         )
     if state.members is not None:
-        manager = answering_manager(work.view, exclude=node)
-        for entry in members(work.view, manager):
+        manager = answering_manager(operation.view, exclude=node)
+        for entry in members(operation.view, manager):
             if entry.name == node.name:
-                swarm_departure.demote(work, manager, entry)
+                swarm_departure.demote(operation, manager, entry)
     if state.consul is not None and node.name in state.consul.members:
-        consul_departure.leave(work, node, is_reachable=True, disable=False)
-        consul_departure.forget_raft(work, node)
-    cluster = work.cluster
-    cluster.shape = cluster.shape.with_role(index_of(work, node), "worker")
+        consul_departure.leave(operation, node, is_reachable=True, disable=False)
+        consul_departure.forget_raft(operation, node)
+    cluster = operation.cluster
+    cluster.shape = cluster.shape.with_role(index_of(operation, node), "worker")
     cluster.save()
-    converge(work, state.parts)
+    converge(operation, state.parts)
     if state.consul is not None:
-        work.progress(f"{node.name}: now a Consul client")
+        operation.progress(f"{node.name}: now a Consul client")
 
 
-def converge(work: Operation, parts: list[str]) -> None:
+def converge(operation: Operation, parts: list[str]) -> None:
     """Run the playbooks of parts, such as ``swarm``, and wait until their checks pass."""
     for part in parts:
-        work.play(part)
-        work.settle(PARTS[part](work.view))
+        operation.play(part)
+        operation.settle(PARTS[part](operation.view))
 
 
-def index_of(work: Operation, node: Node) -> int:
+def index_of(operation: Operation, node: Node) -> int:
     """Return the index of a node's machine."""
-    specs = work.cluster.shape.specs(work.cluster.name)
+    specs = operation.cluster.shape.specs(operation.cluster.name)
     return next(spec.index for spec in specs if spec.name == node.name)
 
 
@@ -128,14 +128,14 @@ class ClusterState:
         return costs
 
 
-def cluster_state(work: Operation) -> ClusterState:
+def cluster_state(operation: Operation) -> ClusterState:
     """Return the current state of the swarm and of Consul.
 
     Raises:
         NoAnswer: a swarm exists, but no manager answers.
         MachineError: Consul runs, but has no leader.
     """
-    view = work.view
+    view = operation.view
     swarm_exists = swarm_departure.swarm_exists(view)
     swarm_members = members(view, answering_manager(view)) if swarm_exists else None
     return ClusterState(swarm_members, consul_departure.quorum(view))

@@ -10,14 +10,14 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import rotate as consul_rotation
+from provision.cluster.docker_tls import TlsFiles
 from provision.cluster.grants import Grant, Grants
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
-from provision.cluster.plays import run_playbooks
+from provision.cluster.playbooks import run_playbooks
 from provision.cluster.swarm import credentials
-from provision.cluster.tls import TlsFiles
 from provision.errors import ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
 from provision.runner.events import Subscriber
@@ -67,7 +67,7 @@ def grant(
     with Cluster.open_for_change(workspace, name) as cluster:
         cluster.require_machines()
         new_grant = Grants(cluster.store).add(person, ssh_keys)
-        tls.ensure(cluster)
+        docker_tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
         return AccessChange(cluster, new_grant, nodes_refusing(cluster, new_grant))
@@ -101,7 +101,7 @@ def revoke(
         revoked_grant = grants.find(person)
         grants.mark_revoked(revoked_grant)
         grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
-        tls.ensure(cluster)
+        docker_tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
             access.replace_join_tokens()
@@ -144,11 +144,11 @@ class _NodeAccess:
             self._progress(" ".join(limit), f"{playbook}: {error}")
 
     def replace_join_tokens(self) -> None:
-        work = SwarmOperation(
+        operation = SwarmOperation(
             self._cluster, self._sessions, lambda line: self._progress("", line), self._subscribers
         )
         try:
-            credentials.rotate_tokens(work)
+            credentials.rotate_tokens(operation)
         except NoAnswer as error:
             self._progress("", f"the swarm's join tokens were not replaced: {error}")
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster import consul_tls, tls
+from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine
@@ -95,7 +95,7 @@ def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) 
             store.write_file(store.directory / path, text)
     # Playbooks that use this inventory must not replace the certificates on the nodes.
     tls_variables = dump_data({"docker_tls": True, "docker_tls_keep": True})
-    store.write_file(store.secrets.with_name("tls.yml"), tls_variables)
+    store.write_file(store.secrets.with_name("docker_tls.yml"), tls_variables)
     if bundle.origin.person and ssh_key is None:
         if CLUSTER_KEY in bundle.files:
             ssh_key = store.private_key
@@ -109,7 +109,7 @@ def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imp
     for path, text in bundle.files.items():
         store.write_file(store.directory / path, text)
     imported = _save(store, bundle, _with_key(bundle.state, ssh_key), ssh_key)
-    tls.ensure(imported.cluster)
+    docker_tls.ensure(imported.cluster)
     consul_tls.ensure(imported.cluster)
     grants = Grants(store)
     grants.write_variables()

@@ -31,21 +31,23 @@ PROPAGATION_TIMEOUT = 90.0
 """Seconds to wait for all managers to encrypt or decrypt their private keys."""
 
 
-def declare(work: Operation, enabled: bool) -> None:
+def declare(operation: Operation, enabled: bool) -> None:
     """Switch autolock on or off, and save the key in the cluster's secrets.
 
     Raises:
         NoAnswer: no manager answers.
         MachineError: the change does not reach a manager.
     """
-    cluster = work.cluster
+    cluster = operation.cluster
     cluster.shape = dataclasses.replace(cluster.shape, autolock=enabled)
     cluster.save()
-    work.module(answering_manager(work.view), "docker_swarm", {"autolock_managers": enabled})
-    wait_for_managers(work, enabled)
+    operation.module(
+        answering_manager(operation.view), "docker_swarm", {"autolock_managers": enabled}
+    )
+    wait_for_managers(operation, enabled)
 
 
-def wait_for_managers(work: Operation, enabled: bool) -> None:
+def wait_for_managers(operation: Operation, enabled: bool) -> None:
     """Save the key, and wait until the change has reached every manager that answers.
 
     The change spreads through raft. A manager that restarts before receiving it uses the previous
@@ -56,21 +58,21 @@ def wait_for_managers(work: Operation, enabled: bool) -> None:
         MachineError: the change does not reach a manager.
     """
     if enabled:
-        save_key(work)  # Save it first, because nobody can unlock a manager without it.
+        save_key(operation)  # Save it first, because nobody can unlock a manager without it.
     check = Check(
         "", "", lambda view: view.for_each(view.nodes, lambda node: _check_key(view, node, enabled))
     )
-    if findings := check.settle(work.view, PROPAGATION_TIMEOUT):
+    if findings := check.settle(operation.view, PROPAGATION_TIMEOUT):
         raise MachineError(
             f"autolock is {'on' if enabled else 'off'}, but not for all managers after "
             f"{PROPAGATION_TIMEOUT:g} s: {'; '.join(map(str, findings))}",
             hint="run `provision status` to see why, then run the same command again",
         )
     if not enabled:
-        save_key(work)
+        save_key(operation)
 
 
-def save_key(work: Operation) -> str | None:
+def save_key(operation: Operation) -> str | None:
     """Read the key from a manager and save it. Return None if autolock is off.
 
     Earlier keys stay saved while autolock is on, or while a manager does not answer or is locked.
@@ -79,8 +81,8 @@ def save_key(work: Operation) -> str | None:
         NoAnswer: no manager answers.
         MachineError: the manager did not send a key.
     """
-    manager = answering_manager(work.view)
-    facts = work.module(manager, "docker_swarm_info", {"unlock_key": True})
+    manager = answering_manager(operation.view)
+    facts = operation.module(manager, "docker_swarm_info", {"unlock_key": True})
     key: str | None = facts["swarm_unlock_key"]
     # The key becomes an inventory variable, and other text could contain a template.
     if key is not None and not re.fullmatch(r"[\w+/=-]+", str(key)):
@@ -88,7 +90,7 @@ def save_key(work: Operation) -> str | None:
             f"{manager.name} sent text that is not an unlock key",
             hint=f"run `docker swarm unlock-key` on {manager.name} to see it",
         )
-    store = work.cluster.store
+    store = operation.cluster.store
     saved_secrets = store.read_secrets()
     secrets = {
         name: text for name, text in saved_secrets.items() if name not in (KEY, PREVIOUS_KEYS)
@@ -96,23 +98,23 @@ def save_key(work: Operation) -> str | None:
     previous_keys = [saved_key for saved_key in _saved_keys(saved_secrets) if saved_key != key]
     if key is not None:
         secrets[KEY] = key
-    if previous_keys and (key is not None or _may_need_previous_key(work.view)):
+    if previous_keys and (key is not None or _may_need_previous_key(operation.view)):
         secrets[PREVIOUS_KEYS] = " ".join(previous_keys)
     if secrets != saved_secrets:
         store.write_secrets(secrets)
     return key
 
 
-def rotate(work: Operation) -> None:
+def rotate(operation: Operation) -> None:
     """Create a new key. The old one stays saved for managers that do not answer now.
 
     Raises:
         UsageError: autolock is off.
     """
-    if save_key(work) is None:
+    if save_key(operation) is None:
         raise autolock_is_off()
-    work.module(answering_manager(work.view), "docker_swarm", {"rotate_unlock_key": True})
-    save_key(work)
+    operation.module(answering_manager(operation.view), "docker_swarm", {"rotate_unlock_key": True})
+    save_key(operation)
 
 
 def autolock_is_off() -> UsageError:
@@ -123,15 +125,15 @@ def autolock_is_off() -> UsageError:
     )
 
 
-def keys(work: Operation) -> list[str]:
+def keys(operation: Operation) -> list[str]:
     """Return the keys that may unlock a manager, the latest first.
 
     Raises:
         UsageError: no key is saved.
     """
     with suppress(NoAnswer, ProvisionError):  # Without a quorum, use the saved keys.
-        save_key(work)
-    saved_keys = _saved_keys(work.cluster.store.read_secrets())
+        save_key(operation)
+    saved_keys = _saved_keys(operation.cluster.store.read_secrets())
     if not saved_keys:
         raise UsageError(
             "managers are locked, and the unlock key is not in the cluster's secrets",
@@ -193,7 +195,7 @@ REJOIN_TIMEOUT = 90.0
 _QUORUM_HINT = "run `provision status` to see whether enough managers are up for a quorum"
 
 
-def unlock(work: Operation) -> Sequence[Node]:
+def unlock(operation: Operation) -> Sequence[Node]:
     """Unlock all locked nodes, wait until the managers rejoin, and return the unlocked nodes.
 
     Unlocking may restore the quorum and cause a leader election. This function therefore also waits
@@ -203,13 +205,13 @@ def unlock(work: Operation) -> Sequence[Node]:
         UsageError: no key is saved.
         MachineError: the key is wrong, or a manager does not rejoin in time.
     """
-    view = work.view
+    view = operation.view
     state_of = states(view)
     locked = [node for node in view.nodes if state_of[node.name] == "locked"]
     # Somebody else has just unlocked these managers.
     starting = [node for node in view.managers if state_of[node.name] == "pending"]
     if locked:
-        saved_keys = keys(work)
+        saved_keys = keys(operation)
         # Unlock in parallel: each request waits for a leader, and the election needs a quorum.
         if failures := view.for_each(locked, lambda node: _unlock(view, node, saved_keys)):
             raise MachineError(f"cannot unlock: {'; '.join(map(str, failures))}")
@@ -224,7 +226,7 @@ def unlock(work: Operation) -> Sequence[Node]:
                 hint=_QUORUM_HINT,
             )
     for node in locked:
-        work.progress(f"{node.name}: unlocked")
+        operation.progress(f"{node.name}: unlocked")
     return locked
 
 

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
 
 def save(
-    work: SwarmOperation,
+    operation: SwarmOperation,
     file: Path,
     *,
     node: Node | None = None,
@@ -69,17 +69,17 @@ def save(
         UsageError: the file cannot be written, or there is no quorum without this manager.
         MachineError: the copy failed or is incomplete.
     """
-    swarm_members = _members(work)
-    manager = node or _choose_manager(work, swarm_members)
+    swarm_members = _members(operation)
+    manager = node or _choose_manager(operation, swarm_members)
     if not running:
         _require_quorum_without(manager, swarm_members)
-    about = _collect_metadata(work, manager, swarm_members, running)
+    about = _collect_metadata(operation, manager, swarm_members, running)
     with replacing(file) as temporary:
         with temporary.open("w+b") as archive:
             with tempfile.TemporaryFile(dir=file.parent) as state:
-                copy_from(work, manager, state, running=running)
+                copy_from(operation, manager, state, running=running)
                 if not running:
-                    _unlock_restarted(work, manager)
+                    _unlock_restarted(operation, manager)
                 state.seek(0)
                 pack(state, about, archive)
             if vault is not None:
@@ -97,30 +97,30 @@ def new_file(cluster: Cluster) -> Path:
     return cluster.store.directory / "backups" / f"swarm-{time_of_backup}.tar.gz"
 
 
-def _unlock_restarted(work: SwarmOperation, node: Node) -> None:
+def _unlock_restarted(operation: SwarmOperation, node: Node) -> None:
     """Wait until a restarted manager is up, and unlock it if it is locked."""
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while swarm_of(work.view, node).get("LocalNodeState") == "pending":
+    while swarm_of(operation.view, node).get("LocalNodeState") == "pending":
         if time.monotonic() > deadline:
             break  # The next step reports the problem.
         time.sleep(0.5)
-    unlock(work)
+    unlock(operation)
 
 
-def _members(work: SwarmOperation) -> list[Member]:
+def _members(operation: SwarmOperation) -> list[Member]:
     """Return the swarm's nodes, or an empty list if there is no quorum."""
-    for manager in work.view.managers:
+    for manager in operation.view.managers:
         try:
-            return members(work.view, manager)
+            return members(operation.view, manager)
         except NoAnswer:
             continue
     return []
 
 
-def _choose_manager(work: SwarmOperation, swarm_members: Sequence[Member]) -> Node:
+def _choose_manager(operation: SwarmOperation, swarm_members: Sequence[Member]) -> Node:
     """Return a manager, preferably one that is not the leader."""
     reachable = {m.name: m for m in swarm_members if m.reachability == "reachable"}
-    candidates = [node for node in work.view.nodes if node.name in reachable]
+    candidates = [node for node in operation.view.nodes if node.name in reachable]
     if not candidates:
         raise MachineError(
             "no manager of the swarm answers",
@@ -151,21 +151,21 @@ def _require_quorum_without(node: Node, swarm_members: Sequence[Member]) -> None
 
 
 def _collect_metadata(
-    work: SwarmOperation, node: Node, swarm_members: Sequence[Member], running: bool
+    operation: SwarmOperation, node: Node, swarm_members: Sequence[Member], running: bool
 ) -> About:
-    info = engine_request(work.view, node, "/info", "ask its Docker Engine")
-    identity = read_identity(work, node)
+    info = engine_request(operation.view, node, "/info", "ask its Docker Engine")
+    identity = read_identity(operation, node)
     if identity is None or identity.role != MANAGER_ROLE:
         raise UsageError(
             f"{node.name} is not a manager of a swarm",
             hint="choose a manager, because only managers have the swarm's state",
         )
     return About(
-        cluster=work.cluster.name,
+        cluster=operation.cluster.name,
         swarm=identity.swarm,
         node=identity.node,
         host=node.name,
-        address=str(swarm_of(work.view, node).get("NodeAddr") or node.address),
+        address=str(swarm_of(operation.view, node).get("NodeAddr") or node.address),
         engine=str(info.get("ServerVersion")),
         taken=datetime.now(UTC).isoformat(timespec="seconds"),
         nodes=sorted(member.name for member in swarm_members),

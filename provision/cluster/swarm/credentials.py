@@ -33,19 +33,19 @@ class JoinTokens:
         return f"JoinTokens({self.address!r}, ...)"
 
 
-def read_tokens(work: SwarmOperation) -> JoinTokens:
+def read_tokens(operation: SwarmOperation) -> JoinTokens:
     """Return the current tokens. Raises NoAnswer if no manager answers."""
-    manager = answering_manager(work.view)
-    facts = work.module(manager, "docker_swarm_info", {})["swarm_facts"]["JoinTokens"]
+    manager = answering_manager(operation.view)
+    facts = operation.module(manager, "docker_swarm_info", {})["swarm_facts"]["JoinTokens"]
     return JoinTokens(f"{manager.address}:2377", {role: facts[role.capitalize()] for role in ROLES})
 
 
-def rotate_tokens(work: SwarmOperation, roles: Collection[str] = ROLES) -> None:
+def rotate_tokens(operation: SwarmOperation, roles: Collection[str] = ROLES) -> None:
     """Create new tokens. Nodes cannot join with the old ones, but members stay in the swarm."""
     args = {f"rotate_{role}_token": True for role in roles}
-    work.module(answering_manager(work.view), "docker_swarm", args)
+    operation.module(answering_manager(operation.view), "docker_swarm", args)
     for role in roles:
-        work.progress(f"new {role} token")
+        operation.progress(f"new {role} token")
 
 
 def mask(token: str) -> str:
@@ -62,7 +62,7 @@ ROTATION_TIMEOUT = 300.0
 _ISSUER_KEYS = ("CertIssuerPublicKey", "CertIssuerSubject")
 
 
-def rotate_authority(work: SwarmOperation) -> None:
+def rotate_authority(operation: SwarmOperation) -> None:
     """Create a new certificate authority (CA), and wait until all nodes use only that one.
 
     The old CA is valid until the last node has a certificate from the new one, so nothing is
@@ -73,26 +73,26 @@ def rotate_authority(work: SwarmOperation) -> None:
     Raises:
         MachineError: a node is not ready, or the rotation takes too long.
     """
-    manager = answering_manager(work.view)
-    settings = _swarm_settings(work.view, manager)
+    manager = answering_manager(operation.view)
+    settings = _swarm_settings(operation.view, manager)
     if settings.get("RootRotationInProgress"):
-        work.progress("continuing the interrupted rotation of the CA")
+        operation.progress("continuing the interrupted rotation of the CA")
     else:
-        work.require([swarm.nodes])
+        operation.require([swarm.nodes])
         rotations = int((settings["Spec"].get("CAConfig") or {}).get("ForceRotate") or 0)
-        work.module(manager, "docker_swarm", {"ca_force_rotate": rotations + 1})
-        work.progress("the swarm has a new CA")
-    _wait_for_certificates(work, manager)
-    work.progress("all nodes trust only the new CA; there are new join tokens")
-    work.settle()
+        operation.module(manager, "docker_swarm", {"ca_force_rotate": rotations + 1})
+        operation.progress("the swarm has a new CA")
+    _wait_for_certificates(operation, manager)
+    operation.progress("all nodes trust only the new CA; there are new join tokens")
+    operation.settle()
 
 
-def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
+def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
     deadline, reported_count = time.monotonic() + ROTATION_TIMEOUT, 0
     while True:
         try:
-            settings = _swarm_settings(work.view, manager)
-            rows = engine_request(work.view, manager, "/nodes", "list the swarm's nodes")
+            settings = _swarm_settings(operation.view, manager)
+            rows = engine_request(operation.view, manager, "/nodes", "list the swarm's nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if time.monotonic() > deadline:
                 raise
@@ -101,7 +101,9 @@ def _wait_for_certificates(work: SwarmOperation, manager: Node) -> None:
         missing = [r["Description"]["Hostname"] for r in rows if not _has_certificate(r, settings)]
         if len(rows) - len(missing) > reported_count:
             reported_count = len(rows) - len(missing)
-            work.progress(f"{reported_count} of {len(rows)} nodes have a certificate of the new CA")
+            operation.progress(
+                f"{reported_count} of {len(rows)} nodes have a certificate of the new CA"
+            )
         in_progress = settings.get("RootRotationInProgress")
         if not missing and not in_progress and all(_trusts_ca(row, settings) for row in rows):
             return

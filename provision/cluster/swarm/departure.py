@@ -36,7 +36,9 @@ def quorum(swarm_members: Sequence[Member]) -> Quorum:
     )
 
 
-def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAIN_TIMEOUT) -> None:
+def leave(
+    operation: Operation, node: Node, *, is_reachable: bool, wait: float = DRAIN_TIMEOUT
+) -> None:
     """Remove a node from the swarm. This does nothing if the node is not a member.
 
     Parameters:
@@ -47,7 +49,7 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAI
         UsageError: the node is in another swarm.
         MachineError: a step failed. Run the same command again to continue.
     """
-    view = work.view
+    view = operation.view
     state, identity = _membership(view, node) if is_reachable else ("", "")
     manager = answering_manager(view, exclude=node)
     swarm_members = members(view, manager)
@@ -59,31 +61,31 @@ def leave(work: Operation, node: Node, *, is_reachable: bool, wait: float = DRAI
         )
     for entry in entries:
         if is_reachable and entry.state == "ready":
-            drain(work, node, manager, entry.id, wait)
-        demote(work, manager, entry)
+            drain(operation, node, manager, entry.id, wait)
+        demote(operation, manager, entry)
     if state not in ("inactive", ""):
         # A locked node cannot read its role and leaves only with force. This is safe: the node is
         # already demoted, and the module compares the swarm's ID with the node's certificate.
         swarm_id = (swarm_of(view, manager).get("Cluster") or {}).get("ID")
         args = {"state": "absent", "force": state == "locked", "cluster_id": swarm_id}
-        _retry(lambda: work.module(node, "docker_swarm", args))
+        _retry(lambda: operation.module(node, "docker_swarm", args))
     for entry in entries:
-        _remove_entry(work, manager, entry, force=not is_reachable)
+        _remove_entry(operation, manager, entry, force=not is_reachable)
     if entries or state not in ("inactive", ""):
-        work.progress(f"{node.name}: left the swarm")
+        operation.progress(f"{node.name}: left the swarm")
 
 
-def demote(work: Operation, manager: Node, entry: Member) -> None:
+def demote(operation: Operation, manager: Node, entry: Member) -> None:
     """Make a manager a worker, and wait until it has left the raft group."""
     if entry.role == "manager" or entry.manager:
         args = {"hostname": entry.id, "role": "worker"}
-        _retry(lambda: work.module(manager, "docker_node", args))
-        work.progress(f"{entry.name}: demoted to worker")
+        _retry(lambda: operation.module(manager, "docker_node", args))
+        operation.progress(f"{entry.name}: demoted to worker")
 
 
-def _remove_entry(work: Operation, manager: Node, entry: Member, *, force: bool) -> None:
+def _remove_entry(operation: Operation, manager: Node, entry: Member, *, force: bool) -> None:
     args = {"state": "remove", "node_id": entry.id, "force": force}
-    _retry(lambda: work.module(manager, "docker_swarm", args))
+    _retry(lambda: operation.module(manager, "docker_swarm", args))
 
 
 def _membership(view: ClusterView, node: Node) -> tuple[str, str]:

@@ -21,7 +21,7 @@ POLL_INTERVAL = 0.5
 
 
 def set_availability(
-    work: Operation, node: Node, availability: str, *, wait: float | None = DRAIN_TIMEOUT
+    operation: Operation, node: Node, availability: str, *, wait: float | None = DRAIN_TIMEOUT
 ) -> None:
     """Set a node's availability and save it in the cluster's shape.
 
@@ -31,19 +31,19 @@ def set_availability(
     Raises:
         MachineError: the tasks do not run on other nodes in time. The node stays drained.
     """
-    manager = answering_manager(work.view)
-    identity = member(work.view, manager, node.name).id
-    cluster = work.cluster
+    manager = answering_manager(operation.view)
+    identity = member(operation.view, manager, node.name).id
+    cluster = operation.cluster
     cluster.shape = cluster.shape.with_availability(node.name, availability)
     cluster.save()
-    moving = _services(work.view, manager, identity) if availability == "drain" else {}
-    _apply_availability(work, manager, node, identity, availability)
+    moving = _services(operation.view, manager, identity) if availability == "drain" else {}
+    _apply_availability(operation, manager, node, identity, availability)
     if availability == "drain" and wait is not None:
-        _wait_for_moves(work, manager, node, identity, moving, wait)
+        _wait_for_moves(operation, manager, node, identity, moving, wait)
 
 
 def drain(
-    work: Operation, node: Node, manager: Node, identity: str, wait: float = DRAIN_TIMEOUT
+    operation: Operation, node: Node, manager: Node, identity: str, wait: float = DRAIN_TIMEOUT
 ) -> None:
     """Drain a node, and wait until its tasks run on other nodes.
 
@@ -55,18 +55,18 @@ def drain(
     Raises:
         MachineError: the tasks do not run on other nodes in time. The node stays drained.
     """
-    moving = _services(work.view, manager, identity)
-    _apply_availability(work, manager, node, identity, "drain")
-    _wait_for_moves(work, manager, node, identity, moving, wait)
+    moving = _services(operation.view, manager, identity)
+    _apply_availability(operation, manager, node, identity, "drain")
+    _wait_for_moves(operation, manager, node, identity, moving, wait)
 
 
 def _apply_availability(
-    work: Operation, manager: Node, node: Node, identity: str, availability: str
+    operation: Operation, manager: Node, node: Node, identity: str, availability: str
 ) -> None:
     args = {"hostname": identity, "availability": availability}
-    changed = work.module(manager, "docker_node", args)["changed"]
+    changed = operation.module(manager, "docker_node", args)["changed"]
     state = {"drain": "drained", "pause": "paused", "active": "active"}[availability]
-    work.progress(f"{node.name}: {'' if changed else 'already '}{state}")
+    operation.progress(f"{node.name}: {'' if changed else 'already '}{state}")
 
 
 def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]:
@@ -91,7 +91,7 @@ def _service_specs(view: ClusterView, manager: Node) -> dict[str, Any]:
 
 
 def _wait_for_moves(
-    work: Operation,
+    operation: Operation,
     manager: Node,
     node: Node,
     identity: str,
@@ -99,7 +99,7 @@ def _wait_for_moves(
     seconds: float,
 ) -> None:
     deadline = time.monotonic() + seconds
-    while reasons := _pending_moves(work.view, manager, identity, moving):
+    while reasons := _pending_moves(operation.view, manager, identity, moving):
         if time.monotonic() > deadline:
             lines = "".join(f"\n  {reason}" for reason in reasons)
             raise MachineError(
@@ -109,7 +109,9 @@ def _wait_for_moves(
             )
         time.sleep(POLL_INTERVAL)
     if moving:
-        work.progress(f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere")
+        operation.progress(
+            f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere"
+        )
 
 
 def _pending_moves(
@@ -149,7 +151,7 @@ def _latest_error(service_tasks: Sequence[Mapping[str, Any]]) -> str:
 
 
 def change_labels(
-    work: Operation, node: Node, new: Mapping[str, str], removed: Collection[str]
+    operation: Operation, node: Node, new: Mapping[str, str], removed: Collection[str]
 ) -> None:
     """Set and remove labels of a node, and save its labels in the cluster's shape.
 
@@ -160,14 +162,14 @@ def change_labels(
     Raises:
         UsageError: the node is not in the swarm.
     """
-    manager = answering_manager(work.view)
-    identity = member(work.view, manager, node.name).id
-    cluster = work.cluster
+    manager = answering_manager(operation.view)
+    identity = member(operation.view, manager, node.name).id
+    cluster = operation.cluster
     present_labels = cluster.shape.labels.get(node.name, {})
     kept_labels = {key: text for key, text in present_labels.items() if key not in removed}
     cluster.shape = cluster.shape.with_labels(node.name, {**kept_labels, **new})
     cluster.save()
     args = {"hostname": identity, "labels": dict(new), "labels_to_remove": list(removed)}
-    labels = work.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}
+    labels = operation.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}
     text = ", ".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    work.progress(f"{node.name}: {text or 'no labels'}")
+    operation.progress(f"{node.name}: {text or 'no labels'}")

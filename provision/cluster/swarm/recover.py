@@ -81,7 +81,7 @@ class Loss:
         return lines
 
 
-def assess(work: SwarmOperation, node: Node | None = None) -> Loss:
+def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
     """Find the managers that still have the state, without changing anything.
 
     Parameters:
@@ -91,15 +91,15 @@ def assess(work: SwarmOperation, node: Node | None = None) -> Loss:
         UsageError: there is a quorum, no manager has the state, or a manager is locked.
         MachineError: the remaining managers belong to different swarms.
     """
-    if manager := _manager_with_leader(work):
+    if manager := _manager_with_leader(operation):
         raise UsageError(
             f"the swarm has a quorum, because {manager.name} is connected to a leader",
             hint="run `provision bootstrap swarm` to repair the other managers",
         )
     copies: list[Copy] = []
     lost: list[tuple[Node, str]] = []
-    for manager in work.view.managers:
-        copy_or_reason = _copy(work, manager)
+    for manager in operation.view.managers:
+        copy_or_reason = _copy(operation, manager)
         if isinstance(copy_or_reason, str):
             lost.append((manager, copy_or_reason))
         else:
@@ -125,7 +125,7 @@ def assess(work: SwarmOperation, node: Node | None = None) -> Loss:
     return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost)
 
 
-def recover(work: SwarmOperation, loss: Loss) -> Path:
+def recover(operation: SwarmOperation, loss: Loss) -> Path:
     """Make one node the only manager, and return the path of a backup of its previous state.
 
     The other managers leave the swarm. `provision bootstrap swarm` lets them join again.
@@ -134,12 +134,12 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
         MachineError: the manager does not become the leader.
     """
     node = loss.kept.node
-    file = backup.new_file(work.cluster)
+    file = backup.new_file(operation.cluster)
     # Docker can keep running: without a quorum, only elections are written to the Raft log.
-    backup.save(work, file, node=node, running=True)
-    work.progress(f"the previous state is saved in {file}")
-    force_new_cluster(work, node)
-    work.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
+    backup.save(operation, file, node=node, running=True)
+    operation.progress(f"the previous state is saved in {file}")
+    force_new_cluster(operation, node)
+    operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     dropped_ids = {copy.identity.node for copy in loss.dropped}
     lost_names = {manager.name for manager, _ in loss.lost}
 
@@ -149,13 +149,13 @@ def recover(work: SwarmOperation, loss: Loss) -> Path:
         return member.role == "manager" or member.name in lost_names or member.id in dropped_ids
 
     for copy in loss.dropped:
-        leave(work, copy.node, loss.kept.identity.swarm)
-    if names := remove_members(work, node, is_discarded):
-        work.progress(f"removed from the swarm: {', '.join(names)}")
+        leave(operation, copy.node, loss.kept.identity.swarm)
+    if names := remove_members(operation, node, is_discarded):
+        operation.progress(f"removed from the swarm: {', '.join(names)}")
     return file
 
 
-def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
+def leave(operation: SwarmOperation, node: Node, swarm: str) -> None:
     """Make a manager leave a swarm and discard its state.
 
     Parameters:
@@ -165,7 +165,7 @@ def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
         UsageError: the manager is in another swarm.
         MachineError: the manager does not leave.
     """
-    identity = read_identity(work, node)
+    identity = read_identity(operation, node)
     if identity is None:
         return
     if identity.swarm != swarm:
@@ -173,66 +173,66 @@ def leave(work: SwarmOperation, node: Node, swarm: str) -> None:
             f"{node.name} is in swarm {identity.swarm}, not in {swarm}; nothing was changed"
         )
     args = {"state": "absent", "force": True, "cluster_id": swarm, "timeout": 120}
-    work.module(node, "docker_swarm", args)
-    work.progress(f"{node.name}: left the swarm")
+    operation.module(node, "docker_swarm", args)
+    operation.progress(f"{node.name}: left the swarm")
 
 
-def reset_discarded_manager(work: SwarmOperation, node: Node) -> None:
+def reset_discarded_manager(operation: SwarmOperation, node: Node) -> None:
     """Make a manager leave the old swarm after a recovery has discarded it.
 
     Raises:
         UsageError: the node does not belong to the old swarm, or the recovered swarm has no leader.
     """
-    managers = (manager for manager in work.view.managers if manager.name != node.name)
-    manager = next((manager for manager in managers if has_leader(work, manager)), None)
+    managers = (manager for manager in operation.view.managers if manager.name != node.name)
+    manager = next((manager for manager in managers if has_leader(operation, manager)), None)
     if manager is None:
         raise UsageError(
             f"no manager except {node.name} is connected to a leader",
             hint="run `provision status` to see why, or `provision recover swarm` if the quorum is "
             "permanently lost",
         )
-    swarm = str((swarm_of(work.view, manager).get("Cluster") or {}).get("ID"))
-    identity = read_identity(work, node)
+    swarm = str((swarm_of(operation.view, manager).get("Cluster") or {}).get("ID"))
+    identity = read_identity(operation, node)
     if identity is None:
         raise UsageError(
             f"{node.name} is not in a swarm", hint="run `provision bootstrap swarm` to let it join"
         )
-    if any(member.id == identity.node for member in members(work.view, manager)):
+    if any(member.id == identity.node for member in members(operation.view, manager)):
         raise UsageError(
             f"{node.name} is still a member of the swarm that {manager.name} manages",
             hint=f"run `provision node replace {node.name}` to create it again if it does not work",
         )
-    leave(work, node, swarm)
+    leave(operation, node, swarm)
 
 
-def _manager_with_leader(work: SwarmOperation) -> Node | None:
+def _manager_with_leader(operation: SwarmOperation) -> Node | None:
     """Return a manager that is connected to a leader, or None.
 
     A leader that has just lost its majority remains leader for a few seconds, so this function
     waits for it to step down.
     """
     deadline = time.monotonic() + STEP_DOWN_TIMEOUT
-    managers = work.view.managers
-    while manager := next((node for node in managers if has_leader(work, node)), None):
-        active_managers = sum(is_manager(work, node) for node in managers)
+    managers = operation.view.managers
+    while manager := next((node for node in managers if has_leader(operation, node)), None):
+        active_managers = sum(is_manager(operation, node) for node in managers)
         if active_managers > len(managers) // 2 or time.monotonic() > deadline:
             return manager
         time.sleep(1)
     return None
 
 
-def _copy(work: SwarmOperation, manager: Node) -> Copy | str:
+def _copy(operation: SwarmOperation, manager: Node) -> Copy | str:
     """Return a manager's copy of the state, or the reason why it has none."""
-    if findings := work.view.check_connection(manager):
+    if findings := operation.view.check_connection(manager):
         return "cannot be reached" if findings[0].unreachable else findings[0].reason
     try:
-        state = str(swarm_of(work.view, manager).get("LocalNodeState") or "inactive")
-        root = shlex.quote(data_root(work, manager))
-        identity = read_identity(work, manager)
+        state = str(swarm_of(operation.view, manager).get("LocalNodeState") or "inactive")
+        root = shlex.quote(data_root(operation, manager))
+        identity = read_identity(operation, manager)
     except NoAnswer:
         return "its Docker does not answer"
     key = f"{root}/{DIRECTORY}/{KEY_FILE}"
-    if work.view.run(manager, "sh", "-c", f"grep -q '{ENCRYPTED_KEY_MARKER}' {key}").rc == 0:
+    if operation.view.run(manager, "sh", "-c", f"grep -q '{ENCRYPTED_KEY_MARKER}' {key}").rc == 0:
         # After force-new-cluster, this manager would not be in any swarm.
         raise UsageError(
             f"{manager.name} uses autolock, and Docker cannot recover a swarm from a locked state "
@@ -240,7 +240,7 @@ def _copy(work: SwarmOperation, manager: Node) -> Copy | str:
             hint="run `provision swarm restore` with a backup that was taken with autolock off",
         )
     log = f"{root}/{DIRECTORY}/raft/wal-v3-encrypted"
-    times = work.view.run(manager, "sh", "-c", f"stat -c %Y {log}/*.wal | sort -n | tail -1")
+    times = operation.view.run(manager, "sh", "-c", f"stat -c %Y {log}/*.wal | sort -n | tail -1")
     if identity is None or identity.role != MANAGER_ROLE or not times.stdout.strip():
         return "has no state" if state == "inactive" else "is not a manager"
     return Copy(manager, identity, float(times.stdout))
@@ -254,7 +254,7 @@ ELECTION_TIMEOUT = 180.0
 """Seconds to wait for the only manager to become the leader."""
 
 
-def force_new_cluster(work: SwarmOperation, node: Node) -> None:
+def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
     """Make a node the only manager of its swarm (``force-new-cluster``).
 
     The swarm keeps its state, but the other managers do not belong to it anymore.
@@ -265,7 +265,9 @@ def force_new_cluster(work: SwarmOperation, node: Node) -> None:
     """
     body = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": node.address, "ForceNewCluster": True}
     try:
-        engine_request(work.view, node, "/swarm/init", "create a swarm", method="POST", body=body)
+        engine_request(
+            operation.view, node, "/swarm/init", "create a swarm", method="POST", body=body
+        )
     except NoAnswer as error:
         if error.finding.reason != TIMED_OUT:
             raise MachineError(
@@ -274,7 +276,7 @@ def force_new_cluster(work: SwarmOperation, node: Node) -> None:
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             ) from error
     deadline = time.monotonic() + ELECTION_TIMEOUT
-    while not _leads(work, node):
+    while not _leads(operation, node):
         if time.monotonic() > deadline:
             raise MachineError(
                 f"the manager is not the leader after {ELECTION_TIMEOUT:g} s",
@@ -285,41 +287,43 @@ def force_new_cluster(work: SwarmOperation, node: Node) -> None:
 
 
 def remove_members(
-    work: SwarmOperation, manager: Node, is_removed: Callable[[Member], bool]
+    operation: SwarmOperation, manager: Node, is_removed: Callable[[Member], bool]
 ) -> list[str]:
     """Remove nodes from the swarm, and return their names.
 
     Parameters:
         is_removed: returns whether to remove a node.
     """
-    removed_members = [member for member in members(work.view, manager) if is_removed(member)]
+    removed_members = [member for member in members(operation.view, manager) if is_removed(member)]
     for member in removed_members:
         args = {"state": "remove", "node_id": member.id, "force": True}
-        work.module(manager, "docker_swarm", args)
+        operation.module(manager, "docker_swarm", args)
     return sorted(member.name or member.id for member in removed_members)
 
 
-def is_manager(work: SwarmOperation, node: Node) -> bool:
+def is_manager(operation: SwarmOperation, node: Node) -> bool:
     """Return whether a node is a manager, with or without a leader."""
     try:
-        return bool(swarm_of(work.view, node).get("ControlAvailable"))
+        return bool(swarm_of(operation.view, node).get("ControlAvailable"))
     except NoAnswer:
         return False
 
 
-def has_leader(work: SwarmOperation, node: Node) -> bool:
+def has_leader(operation: SwarmOperation, node: Node) -> bool:
     """Return whether a node is a manager that is connected to a leader."""
     try:
-        return is_manager(work, node) and bool(
-            engine_request(work.view, node, "/nodes", "list the swarm's nodes")
+        return is_manager(operation, node) and bool(
+            engine_request(operation.view, node, "/nodes", "list the swarm's nodes")
         )
     except NoAnswer:
         return False
 
 
-def _leads(work: SwarmOperation, node: Node) -> bool:
+def _leads(operation: SwarmOperation, node: Node) -> bool:
     try:
-        own_id = swarm_of(work.view, node).get("NodeID")
-        return any(member.leader and member.id == own_id for member in members(work.view, node))
+        own_id = swarm_of(operation.view, node).get("NodeID")
+        return any(
+            member.leader and member.id == own_id for member in members(operation.view, node)
+        )
     except NoAnswer:
         return False

@@ -23,7 +23,7 @@ RESTART_HANDLER = "docker : Restart Docker"
 
 
 def restart_outdated(
-    work: SwarmOperation, names: Sequence[str], *, wait: float = DRAIN_TIMEOUT
+    operation: SwarmOperation, names: Sequence[str], *, wait: float = DRAIN_TIMEOUT
 ) -> None:
     """Restart Engines that run with an old configuration, one after another.
 
@@ -37,26 +37,26 @@ def restart_outdated(
     Raises:
         MachineError: a node does not become ready again.
     """
-    member_of = _healthy_members(work)
-    nodes = [node for node in work.view.nodes if node.name in names and node.name in member_of]
+    member_of = _healthy_members(operation)
+    nodes = [node for node in operation.view.nodes if node.name in names and node.name in member_of]
     if outside_swarm := sorted(set(names) - {node.name for node in nodes}):
-        work.play("docker", limit=outside_swarm)
+        operation.play("docker", limit=outside_swarm)
 
     def order(node: Node) -> tuple[bool, bool]:
         """Sort workers first and the leader last, so that there is only one election."""
         return member_of[node.name].manager, member_of[node.name].leader
 
     for node in sorted(nodes, key=order):
-        with out_of_service(work, node, wait=wait, force=True):
-            work.play("docker", limit=[node.name])
+        with out_of_service(operation, node, wait=wait, force=True):
+            operation.play("docker", limit=[node.name])
 
 
-def _healthy_members(work: SwarmOperation) -> dict[str, Member]:
+def _healthy_members(operation: SwarmOperation) -> dict[str, Member]:
     """Return the swarm's nodes by name. The result is empty without a healthy swarm."""
     try:
-        if not swarm_exists(work.view):
+        if not swarm_exists(operation.view):
             return {}
-        swarm_members = members(work.view, answering_manager(work.view))
+        swarm_members = members(operation.view, answering_manager(operation.view))
     except NoAnswer:
         return {}
     if any(m.state != "ready" or m.reachability not in ("", "reachable") for m in swarm_members):
@@ -66,7 +66,7 @@ def _healthy_members(work: SwarmOperation) -> dict[str, Member]:
 
 @contextmanager
 def out_of_service(
-    work: SwarmOperation,
+    operation: SwarmOperation,
     node: Node,
     *,
     label: str = "",
@@ -85,64 +85,64 @@ def out_of_service(
     Raises:
         MachineError: the tasks do not run on other nodes in time, or the node is not ready again.
     """
-    entry = member_of_node(work, node)
-    is_only_manager = all(manager.name == node.name for manager in work.view.managers)
-    manager = node if is_only_manager else answering_manager(work.view, exclude=node)
+    entry = member_of_node(operation, node)
+    is_only_manager = all(manager.name == node.name for manager in operation.view.managers)
+    manager = node if is_only_manager else answering_manager(operation.view, exclude=node)
     if label:
-        change(work, manager, entry, labels={label: "true"})
-    if not _can_tasks_move(work, manager, entry):
-        work.progress(
+        change(operation, manager, entry, labels={label: "true"})
+    if not _can_tasks_move(operation, manager, entry):
+        operation.progress(
             f"{node.name}: its tasks stop during the restart, because no other node is active"
         )
     else:
         try:
-            drain(work, node, manager, entry.id, wait)
+            drain(operation, node, manager, entry.id, wait)
         except MachineError as error:
             if not force:
                 raise
-            work.progress(f"{node.name}: {error.message}; continuing anyway")
+            operation.progress(f"{node.name}: {error.message}; continuing anyway")
     yield entry
-    _wait_until_ready(work, node, entry)
+    _wait_until_ready(operation, node, entry)
     change(
-        work,
-        answering_manager(work.view),
-        member_of_node(work, node),
+        operation,
+        answering_manager(operation.view),
+        member_of_node(operation, node),
         availability=node.availability,
         labels_to_remove=[label] if label else [],
     )
 
 
-def member_of_node(work: SwarmOperation, node: Node) -> Member:
+def member_of_node(operation: SwarmOperation, node: Node) -> Member:
     """Return a node's entry in the swarm.
 
     Raises:
         MachineError: the swarm has no entry or several entries with the node's name.
     """
-    swarm_members = members(work.view, answering_manager(work.view))
+    swarm_members = members(operation.view, answering_manager(operation.view))
     matching = [member for member in swarm_members if member.name == node.name]
     if len(matching) != 1:
         raise MachineError(f"the swarm has {len(matching)} nodes with this name", host=node.name)
     return matching[0]
 
 
-def change(work: SwarmOperation, manager: Node, member: Member, **args: object) -> None:
+def change(operation: SwarmOperation, manager: Node, member: Member, **args: object) -> None:
     """Change a node's entry in the swarm, with the arguments of the module docker_node."""
-    work.module(manager, "docker_node", {"hostname": member.id, **args})
+    operation.module(manager, "docker_node", {"hostname": member.id, **args})
 
 
-def _can_tasks_move(work: SwarmOperation, manager: Node, member: Member) -> bool:
+def _can_tasks_move(operation: SwarmOperation, manager: Node, member: Member) -> bool:
     """Return whether another node can run the tasks of a node."""
     return any(
         other.id != member.id and other.state == "ready" and other.availability == "active"
-        for other in members(work.view, manager)
+        for other in members(operation.view, manager)
     )
 
 
-def _wait_until_ready(work: SwarmOperation, node: Node, entry: Member) -> None:
+def _wait_until_ready(operation: SwarmOperation, node: Node, entry: Member) -> None:
     """Wait until a node has rejoined the swarm, and the swarm accepts changes."""
     deadline = time.monotonic() + SETTLE_TIMEOUT
-    while problem := _rejoin_problem(work, node, entry):
-        unlock(work)
+    while problem := _rejoin_problem(operation, node, entry):
+        unlock(operation)
         if time.monotonic() > deadline:
             raise MachineError(
                 f"the Docker Engine has restarted, but after {SETTLE_TIMEOUT:g} s {problem}",
@@ -150,14 +150,14 @@ def _wait_until_ready(work: SwarmOperation, node: Node, entry: Member) -> None:
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             )
         time.sleep(0.5)
-    if findings := swarm.write.settle(work.view, SETTLE_TIMEOUT):
+    if findings := swarm.write.settle(operation.view, SETTLE_TIMEOUT):
         raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 
-def _rejoin_problem(work: SwarmOperation, node: Node, previous: Member) -> str:
+def _rejoin_problem(operation: SwarmOperation, node: Node, previous: Member) -> str:
     """Return why a node has not rejoined the swarm yet, or "" if it has."""
     try:
-        current = member_of_node(work, node)
+        current = member_of_node(operation, node)
     except NoAnswer as error:
         return f"no manager answers: {error.finding.reason}"
     if current.id != previous.id:

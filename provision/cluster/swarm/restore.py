@@ -50,7 +50,7 @@ class Restoration:
         return description
 
 
-def prepare(work: SwarmOperation, content: bytes, node: Node | None = None) -> Restoration:
+def prepare(operation: SwarmOperation, content: bytes, node: Node | None = None) -> Restoration:
     """Check whether a backup can be restored to this cluster, without changing anything.
 
     Parameters:
@@ -68,7 +68,7 @@ def prepare(work: SwarmOperation, content: bytes, node: Node | None = None) -> R
             "(https://github.com/moby/moby/issues/36852)",
             hint="use a backup that was taken with autolock off",
         )
-    managers = work.view.managers
+    managers = operation.view.managers
     if node is None:
         node = next((m for m in managers if m.address == about.address), managers[0])
     if node.swarm != "manager":
@@ -76,15 +76,15 @@ def prepare(work: SwarmOperation, content: bytes, node: Node | None = None) -> R
         raise UsageError(
             f"{node.name} is a worker in this cluster's inventory", hint=f"use one of: {names}"
         )
-    is_copied = _is_copied(work, content, about, node)
-    _refuse_members(work, about, node, is_copied=is_copied)
+    is_copied = _is_copied(operation, content, about, node)
+    _refuse_members(operation, about, node, is_copied=is_copied)
     version = str(
-        engine_request(work.view, node, "/info", "ask its Docker Engine")["ServerVersion"]
+        engine_request(operation.view, node, "/info", "ask its Docker Engine")["ServerVersion"]
     )
     return Restoration(about, node, version, is_copied)
 
 
-def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
+def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> None:
     """Restore the swarm, and let all nodes of the cluster join it.
 
     Call this again to resume after an interruption.
@@ -94,55 +94,57 @@ def restore(work: SwarmOperation, content: bytes, plan: Restoration) -> None:
     """
     node, about = plan.node, plan.about
     if not plan.is_copied:
-        work.cluster.store.write_file(_marker_file(work), _digest(content))
-        copy_to(work, node, content)
-        work.progress(f"{node.name}: copied the swarm's state")
-    if not has_leader(work, node):
-        force_new_cluster(work, node)
-    swarm = swarm_of(work.view, node)
+        operation.cluster.store.write_file(_marker_file(operation), _digest(content))
+        copy_to(operation, node, content)
+        operation.progress(f"{node.name}: copied the swarm's state")
+    if not has_leader(operation, node):
+        force_new_cluster(operation, node)
+    swarm = swarm_of(operation.view, node)
     ids = (str((swarm.get("Cluster") or {}).get("ID")), str(swarm.get("NodeID")))
     if ids != (about.swarm, about.node):
         raise MachineError(
             f"the node is {ids[1]} of swarm {ids[0]} instead of {about.node} of {about.swarm}",
             host=node.name,
         )
-    work.progress(f"{node.name}: leads swarm {about.swarm}")
-    present_ids = {about.node, *_present_nodes(work, about.swarm)}
-    if names := remove_members(work, node, lambda member: member.id not in present_ids):
-        work.progress(f"removed from the swarm: {', '.join(names)}")
-    change_address(work, node)
-    work.play("swarm")
-    work.settle()
-    work.progress(f"all {len(work.view.nodes)} nodes are in swarm {about.swarm}")
-    _marker_file(work).unlink(missing_ok=True)
+    operation.progress(f"{node.name}: leads swarm {about.swarm}")
+    present_ids = {about.node, *_present_nodes(operation, about.swarm)}
+    if names := remove_members(operation, node, lambda member: member.id not in present_ids):
+        operation.progress(f"removed from the swarm: {', '.join(names)}")
+    change_address(operation, node)
+    operation.play("swarm")
+    operation.settle()
+    operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
+    _marker_file(operation).unlink(missing_ok=True)
 
 
-def _marker_file(work: SwarmOperation) -> Path:
+def _marker_file(operation: SwarmOperation) -> Path:
     """Return the file that identifies the current restore, so that the next run can continue."""
-    return work.cluster.store.directory / "restoring"
+    return operation.cluster.store.directory / "restoring"
 
 
 def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
-def _is_copied(work: SwarmOperation, content: bytes, about: About, node: Node) -> bool:
+def _is_copied(operation: SwarmOperation, content: bytes, about: About, node: Node) -> bool:
     """Return whether an interrupted restore has already copied this backup to a node."""
     try:
-        if _marker_file(work).read_text(encoding="ascii").strip() != _digest(content):
+        if _marker_file(operation).read_text(encoding="ascii").strip() != _digest(content):
             return False
     except FileNotFoundError:
         return False
-    identity = read_identity(work, node)
+    identity = read_identity(operation, node)
     return identity is not None and (identity.swarm, identity.node) == (about.swarm, about.node)
 
 
-def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_copied: bool) -> None:
+def _refuse_members(
+    operation: SwarmOperation, about: About, manager: Node, *, is_copied: bool
+) -> None:
     """Refuse nodes that are in a swarm, except workers of the swarm in the backup."""
     refused_nodes: list[str] = []
-    for node in work.view.nodes:
+    for node in operation.view.nodes:
         try:
-            state = str(swarm_of(work.view, node).get("LocalNodeState") or "inactive")
+            state = str(swarm_of(operation.view, node).get("LocalNodeState") or "inactive")
         except NoAnswer as error:
             raise MachineError(
                 f"{node.name} does not answer: {error.finding.reason}",
@@ -150,7 +152,7 @@ def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_cop
             ) from error
         if state == "inactive" or (is_copied and node.name == manager.name):
             continue
-        identity = read_identity(work, node)
+        identity = read_identity(operation, node)
         if identity is None:
             refused_nodes.append(f"{node.name} ({state})")
             continue
@@ -167,13 +169,13 @@ def _refuse_members(work: SwarmOperation, about: About, manager: Node, *, is_cop
         )
 
 
-def _present_nodes(work: SwarmOperation, swarm: str) -> set[str]:
+def _present_nodes(operation: SwarmOperation, swarm: str) -> set[str]:
     """Return the IDs of the cluster's nodes that are in the given swarm."""
     identities = set()
-    for node in work.view.nodes:
+    for node in operation.view.nodes:
         with suppress(NoAnswer):
-            identity = read_identity(work, node)
-            is_active = swarm_of(work.view, node).get("LocalNodeState") != "inactive"
+            identity = read_identity(operation, node)
+            is_active = swarm_of(operation.view, node).get("LocalNodeState") != "inactive"
             if identity is not None and is_active and identity.swarm == swarm:
                 identities.add(identity.node)
     return identities
@@ -201,14 +203,14 @@ grep -i '^grpc-' $d/headers
 """
 
 
-def saved_address(work: SwarmOperation, node: Node) -> str:
+def saved_address(operation: SwarmOperation, node: Node) -> str:
     """Return the ``host:port`` that the swarm has saved for a manager. Raises NoAnswer."""
-    own_id = swarm_of(work.view, node).get("NodeID")
-    row = engine_request(work.view, node, f"/nodes/{own_id}", "read its entry in the swarm")
+    own_id = swarm_of(operation.view, node).get("NodeID")
+    row = engine_request(operation.view, node, f"/nodes/{own_id}", "read its entry in the swarm")
     return str((row.get("ManagerStatus") or {}).get("Addr") or "")
 
 
-def change_address(work: SwarmOperation, node: Node) -> None:
+def change_address(operation: SwarmOperation, node: Node) -> None:
     """Update the saved address of the swarm's only manager to match the inventory.
 
     Raft saves the address of each member when it joins, and sends it to new nodes. After a restore
@@ -219,21 +221,21 @@ def change_address(work: SwarmOperation, node: Node) -> None:
     Raises:
         MachineError: the address did not change.
     """
-    new_address, old_address = f"{node.address}:{PORT}", saved_address(work, node)
+    new_address, old_address = f"{node.address}:{PORT}", saved_address(operation, node)
     if old_address == new_address:
         return
     old_host = old_address.rpartition(":")[0]
-    certificates = f"{data_root(work, node)}/{DIRECTORY}/certificates"
+    certificates = f"{data_root(operation, node)}/{DIRECTORY}/certificates"
     arguments = [certificates, node.address, octal(join_request(new_address))]
-    output = work.run(node, f"set -- {shlex.join(arguments)}; {_JOIN_SCRIPT}")
-    if saved_address(work, node) != new_address:
+    output = operation.run(node, f"set -- {shlex.join(arguments)}; {_JOIN_SCRIPT}")
+    if saved_address(operation, node) != new_address:
         raise MachineError(
             f"the swarm still uses the old address {old_address}: {' '.join(output.split())}",
             host=node.name,
             hint=f"restore to a node with the address {old_host}",
         )
-    _write_snapshot(work, node)
-    work.progress(
+    _write_snapshot(operation, node)
+    operation.progress(
         f"{node.name}: changed its address in the swarm from {old_host} to {node.address}"
     )
 
@@ -249,27 +251,31 @@ def octal(data: bytes) -> str:
     return "".join(f"\\0{byte:03o}" for byte in data)
 
 
-def _write_snapshot(work: SwarmOperation, node: Node) -> None:
+def _write_snapshot(operation: SwarmOperation, node: Node) -> None:
     """Make raft write a snapshot, so that no log entry with the old address remains.
 
     A new manager that receives such entries sends its answers to the old address until it has read
     all of them. If the new manager has this address itself, it never catches up, and a swarm with
     two managers loses its quorum. This happens with Docker 20.10 and 26.1.
     """
-    previous_settings = _raft_settings(work, node)
-    _set_raft_settings(work, node, {"snapshot_interval": 1, "log_entries_for_slow_followers": 1})
+    previous_settings = _raft_settings(operation, node)
+    _set_raft_settings(
+        operation, node, {"snapshot_interval": 1, "log_entries_for_slow_followers": 1}
+    )
     try:
         for _ in range(2):  # raft checks the interval after it has applied an entry.
-            if findings := swarm.write.settle(work.view, 30):
+            if findings := swarm.write.settle(operation.view, 30):
                 raise MachineError("; ".join(map(str, findings)), host=node.name)
             time.sleep(1)
     finally:
-        _set_raft_settings(work, node, previous_settings)
+        _set_raft_settings(operation, node, previous_settings)
 
 
-def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
+def _raft_settings(operation: SwarmOperation, node: Node) -> dict[str, int]:
     raft = (
-        engine_request(work.view, node, "/swarm", "read the swarm's settings")["Spec"].get("Raft")
+        engine_request(operation.view, node, "/swarm", "read the swarm's settings")["Spec"].get(
+            "Raft"
+        )
         or {}
     )
     return {
@@ -280,5 +286,5 @@ def _raft_settings(work: SwarmOperation, node: Node) -> dict[str, int]:
     }
 
 
-def _set_raft_settings(work: SwarmOperation, node: Node, settings: Mapping[str, int]) -> None:
-    work.module(node, "docker_swarm", {"state": "present", **settings})
+def _set_raft_settings(operation: SwarmOperation, node: Node, settings: Mapping[str, int]) -> None:
+    operation.module(node, "docker_swarm", {"state": "present", **settings})

@@ -87,24 +87,28 @@ _SAVE_SCRIPT = f'cp -a "$1/{DIRECTORY}" {_COPY_FOLDER}/'
 _RESTORE_SCRIPT = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"'
 
 
-def data_root(work: Operation, node: Node) -> str:
+def data_root(operation: Operation, node: Node) -> str:
     """Return Docker's data directory on a node. Raises NoAnswer."""
-    return str(engine_request(work.view, node, "/info", "ask its Docker Engine")["DockerRootDir"])
+    return str(
+        engine_request(operation.view, node, "/info", "ask its Docker Engine")["DockerRootDir"]
+    )
 
 
-def read_identity(work: Operation, node: Node) -> Identity | None:
+def read_identity(operation: Operation, node: Node) -> Identity | None:
     """Return a node's identity according to its certificate, or None if it has none.
 
     Raises:
         MachineError: the certificate cannot be read.
         NoAnswer: the node's Engine does not answer.
     """
-    path = f"{data_root(work, node)}/{DIRECTORY}/{CERTIFICATE}"
-    result = work.view.run(node, "cat", path)
+    path = f"{data_root(operation, node)}/{DIRECTORY}/{CERTIFICATE}"
+    result = operation.view.run(node, "cat", path)
     return parse_identity(result.stdout.encode()) if result.rc == 0 else None
 
 
-def copy_from(work: Operation, node: Node, target: IO[bytes], *, running: bool = False) -> None:
+def copy_from(
+    operation: Operation, node: Node, target: IO[bytes], *, running: bool = False
+) -> None:
     """Copy a node's swarm directory to a tar.gz file.
 
     A systemd unit on the node stops the Engine for the copy and starts it again, even if this
@@ -117,19 +121,19 @@ def copy_from(work: Operation, node: Node, target: IO[bytes], *, running: bool =
     Raises:
         MachineError: the copy failed. The Engine has been started again.
     """
-    root = data_root(work, node)
-    work.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
+    root = data_root(operation, node)
+    operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
         if running:
-            work.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
+            operation.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
         else:
-            _run_with_stopped_engine(work, node, _SAVE_SCRIPT, root)
-        _ssh(work, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
+            _run_with_stopped_engine(operation, node, _SAVE_SCRIPT, root)
+        _ssh(operation, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
     finally:
-        work.view.run(node, "rm", "-rf", _COPY_FOLDER)
+        operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
 
-def copy_to(work: Operation, node: Node, archive: bytes) -> None:
+def copy_to(operation: Operation, node: Node, archive: bytes) -> None:
     """Copy the swarm directory of a backup to a node that is not in a swarm.
 
     This removes the addresses of other managers, so that the node does not connect to the original
@@ -138,23 +142,23 @@ def copy_to(work: Operation, node: Node, archive: bytes) -> None:
     Raises:
         MachineError: the copy failed. The Engine has been started again.
     """
-    root = data_root(work, node)
-    work.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
+    root = data_root(operation, node)
+    operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
-        _ssh(work, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
+        _ssh(operation, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
         address_files = " ".join(f"{_COPY_FOLDER}/{DIRECTORY}/{name}" for name in ADDRESSES)
-        work.run(node, f"rm -f {address_files}; chown -R root:root {_COPY_FOLDER}")
-        _run_with_stopped_engine(work, node, _RESTORE_SCRIPT, root)
+        operation.run(node, f"rm -f {address_files}; chown -R root:root {_COPY_FOLDER}")
+        _run_with_stopped_engine(operation, node, _RESTORE_SCRIPT, root)
     finally:
-        work.view.run(node, "rm", "-rf", _COPY_FOLDER)
+        operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
 
-def _run_with_stopped_engine(work: Operation, node: Node, script: str, root: str) -> None:
+def _run_with_stopped_engine(operation: Operation, node: Node, script: str, root: str) -> None:
     """Run a script on a node while its Engine is stopped."""
     command = ["systemd-run", "--quiet", "--wait", "--collect", "--pipe", f"--unit={_UNIT}"]
     command += ["sh", "-ec", f"trap '{_START_DOCKER}' EXIT; {_STOP_DOCKER}; {script}", "sh", root]
     try:
-        work.module(node, "command", {"argv": command})
+        operation.module(node, "command", {"argv": command})
     except MachineError as error:
         raise MachineError(
             f"the copy failed while Docker was stopped: {error.message}",
@@ -164,7 +168,7 @@ def _run_with_stopped_engine(work: Operation, node: Node, script: str, root: str
 
 
 def _ssh(
-    work: Operation,
+    operation: Operation,
     node: Node,
     command: str,
     *,
@@ -172,9 +176,9 @@ def _ssh(
     stdin: bytes | None = None,
 ) -> None:
     """Run a command as root with OpenSSH, which supports input and output of any size."""
-    user = work.cluster.endpoints[node.name].user
+    user = operation.cluster.endpoints[node.name].user
     process = subprocess.run(
-        [*ssh(work.cluster), node.name, command if user == "root" else f"sudo -n {command}"],
+        [*ssh(operation.cluster), node.name, command if user == "root" else f"sudo -n {command}"],
         input=stdin,
         stdin=None if stdin is not None else subprocess.DEVNULL,
         stdout=stdout if stdout is not None else subprocess.PIPE,

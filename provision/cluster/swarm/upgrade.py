@@ -49,7 +49,7 @@ class Step:
         return self.is_started or bool(self.changes)
 
 
-def plan(work: SwarmOperation) -> list[Step]:
+def plan(operation: SwarmOperation) -> list[Step]:
     """Return a step per node, in this order: interrupted nodes, workers, managers, the leader.
 
     Raises:
@@ -57,8 +57,10 @@ def plan(work: SwarmOperation) -> list[Step]:
         UsageError: a declared node is not in the swarm.
         MachineError: the packages of a node cannot be read.
     """
-    entries = {member.name: member for member in members(work.view, answering_manager(work.view))}
-    if missing_nodes := [node.name for node in work.view.nodes if node.name not in entries]:
+    entries = {
+        member.name: member for member in members(operation.view, answering_manager(operation.view))
+    }
+    if missing_nodes := [node.name for node in operation.view.nodes if node.name not in entries]:
         raise UsageError(
             f"these nodes are not in the swarm: {', '.join(missing_nodes)}",
             hint="run `provision bootstrap swarm` to let them join",
@@ -67,17 +69,17 @@ def plan(work: SwarmOperation) -> list[Step]:
     def step(node: Node) -> Step:
         entry = entries[node.name]
         role = "leader" if entry.leader else "manager" if entry.manager else "worker"
-        changes = package_changes(work, node)
+        changes = package_changes(operation, node)
         return Step(node, role, entry.engine, changes, UPGRADE_LABEL in entry.labels)
 
     with ThreadPool(min(len(entries), 16)) as pool:
-        steps = list(pool.map(step, work.view.nodes))
+        steps = list(pool.map(step, operation.view.nodes))
     order = ("worker", "manager", "leader")
     return sorted(steps, key=lambda step: (not step.is_started, order.index(step.role)))
 
 
 def upgrade(
-    work: SwarmOperation,
+    operation: SwarmOperation,
     steps: Sequence[Step],
     *,
     keep_backup: bool = True,
@@ -96,34 +98,34 @@ def upgrade(
     """
     steps = [step for step in steps if step.is_needed]
     if not steps:
-        work.progress("all nodes have the latest version of their Docker packages")
+        operation.progress("all nodes have the latest version of their Docker packages")
     elif not steps[0].is_started:
-        work.require(work.checks())
+        operation.require(operation.checks())
     for number, step in enumerate(steps, 1):
         with _explain_errors(step, steps[number:]):
             is_manager = step.role != "worker"
-            _upgrade_node(work, step, keep_backup=keep_backup and is_manager, force=force)
+            _upgrade_node(operation, step, keep_backup=keep_backup and is_manager, force=force)
             keep_backup = keep_backup and not is_manager
-    swarm_members = members(work.view, answering_manager(work.view))
+    swarm_members = members(operation.view, answering_manager(operation.view))
     return {member.name: member.engine for member in swarm_members}
 
 
-def _upgrade_node(work: SwarmOperation, step: Step, *, keep_backup: bool, force: bool) -> None:
+def _upgrade_node(operation: SwarmOperation, step: Step, *, keep_backup: bool, force: bool) -> None:
     node = step.node
-    _require_quorum_without(work, node)
-    work.progress(f"{node.name}: {format_changes(step.changes)}")
-    with out_of_service(work, node, label=UPGRADE_LABEL, force=force) as previous:
+    _require_quorum_without(operation, node)
+    operation.progress(f"{node.name}: {format_changes(step.changes)}")
+    with out_of_service(operation, node, label=UPGRADE_LABEL, force=force) as previous:
         if keep_backup:
-            _save_backup(work, node)
-        work.play("docker_upgrade", limit=[node.name])
-    work.settle()
-    version = member_of_node(work, node).engine
-    work.progress(f"{node.name}: {previous.engine} -> {version}, {node.availability}")
+            _save_backup(operation, node)
+        operation.play("docker_upgrade", limit=[node.name])
+    operation.settle()
+    version = member_of_node(operation, node).engine
+    operation.progress(f"{node.name}: {previous.engine} -> {version}, {node.availability}")
 
 
-def _require_quorum_without(work: SwarmOperation, node: Node) -> None:
+def _require_quorum_without(operation: SwarmOperation, node: Node) -> None:
     """Raise MachineError if the swarm would have no quorum while a node's Engine restarts."""
-    swarm_members = members(work.view, answering_manager(work.view))
+    swarm_members = members(operation.view, answering_manager(operation.view))
     managers = {m.name: m.reachability == "reachable" for m in swarm_members if m.manager}
     if node.name not in managers or len(managers) == 1:
         return
@@ -136,12 +138,12 @@ def _require_quorum_without(work: SwarmOperation, node: Node) -> None:
         )
 
 
-def _save_backup(work: SwarmOperation, node: Node) -> None:
-    file = backup.new_file(work.cluster)
-    backup.save(work, file, node=node)
-    work.progress(f"{node.name}: saved the swarm's state in {file}")
+def _save_backup(operation: SwarmOperation, node: Node) -> None:
+    file = backup.new_file(operation.cluster)
+    backup.save(operation, file, node=node)
+    operation.progress(f"{node.name}: saved the swarm's state in {file}")
     for check in (swarm.identity, swarm.write):
-        if findings := check.settle(work.view, SETTLE_TIMEOUT):
+        if findings := check.settle(operation.view, SETTLE_TIMEOUT):
             raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 
@@ -193,7 +195,7 @@ class PackageChange:
         return f"{self.name} {self.old} -> {self.new}" if self.old else f"{self.name} {self.new}"
 
 
-def package_changes(work: Operation, node: Node) -> list[PackageChange]:
+def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
     """Return the packages that an upgrade of a node's Engine would change.
 
     This updates the node's package lists and changes nothing else.
@@ -201,7 +203,7 @@ def package_changes(work: Operation, node: Node) -> list[PackageChange]:
     Raises:
         MachineError: apt fails, or the Engine was not installed from a package.
     """
-    output = work.module(node, "shell", {"cmd": f"set -e; {_SIMULATE_SCRIPT}"})["stdout"]
+    output = operation.module(node, "shell", {"cmd": f"set -e; {_SIMULATE_SCRIPT}"})["stdout"]
     match = re.search(r"^installed: (.*)$", output, re.MULTILINE)
     installed = match[1].split() if match else []
     if not set(installed) & set(ENGINE_PACKAGES):

@@ -15,12 +15,11 @@ from provision.machines.docker import boot as docker_boot
 from provision.machines.docker import network as docker_network
 from provision.machines.docker import volumes
 from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
-from provision.machines.docker.engine_host import EngineHost
+from provision.machines.docker.engine_host import EngineHost, check_shape, disk_note
 from provision.machines.docker.labels import CLUSTER, INDEX, MACHINE, require_owner
 from provision.machines.docker.node import MIB, NodePlan, is_in_progress, start_new
 from provision.machines.docker.node_image import SOURCES, NodeImages
 from provision.machines.docker.publishing import is_routable, published_ports, publishing_note
-from provision.machines.docker.resources import check_shape, disk_note
 from provision.machines.driver import (
     ClusterSpec,
     Endpoint,

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from provision.errors import MachineError, UsageError
-from provision.machines.cache import cache_directory
 from provision.machines.debian_sources import Mirror, host_mirror
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.driver import Progress
 from provision.machines.filelock import file_lock
 from provision.machines.mmdebstrap import build_root
+from provision.machines.places import cache_directory
 from provision.machines.proxies import apt_options, download_proxies
 from provision.machines.releases import DEFAULT_RELEASE, is_codename
 from provision.resources import resource

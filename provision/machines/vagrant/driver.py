@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from provision.errors import MachineError, UsageError
 from provision.machines import host_limits, subnets
-from provision.machines.docker.resources import check_shape
+from provision.machines.docker.engine_host import check_shape
 from provision.machines.driver import (
     ClusterSpec,
     Endpoint,
@@ -19,8 +19,7 @@ from provision.machines.driver import (
 )
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
 from provision.machines.vagrant import provider as vagrant_provider
-from provision.machines.vagrant.options import Options
-from provision.machines.vagrant.plan import docker_part, first_shape
+from provision.machines.vagrant.options import Options, docker_part, first_shape
 from provision.machines.vagrant.shape import ShapeFolder, machine_entry
 from provision.machines.vagrant.work import bring_up, creation_lock, machine_lock, vagrant
 

@@ -1,12 +1,17 @@
-"""The options of the vagrant driver."""
+"""Read the vagrant driver's options, and choose the provider and the networks of a new cluster."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from provision.errors import UsageError, did_you_mean
+from provision.machines import host_limits, subnets
+from provision.machines.driver import ClusterSpec, MachineSpec, Progress
+from provision.machines.vagrant import provider as vagrant_provider
+from provision.machines.vagrant.shape import mark, network_names, pick_subnets
 
 PROVIDERS = ("auto", "virtualbox", "libvirt", "docker")
 VIRTUALIZATIONS = ("auto", "kvm", "qemu")
@@ -72,3 +77,84 @@ class Options:
             boot_timeout=int(timeout),
             direct_boot=direct_boot,
         )
+
+
+def first_shape(cluster: ClusterSpec, options: Options, progress: Progress) -> dict[str, Any]:
+    """Return the Vagrantfile's settings for a new cluster that has no machines yet.
+
+    Raises:
+        UsageError: the requested subnet cannot be used.
+    """
+    provider, reason = _provider(options)
+    progress("", f"vagrant provider {provider}: {reason}")
+    subnet, nat_subnet = pick_subnets(cluster, provider)
+    network, nat_network = network_names(cluster)
+    shape: dict[str, Any] = {
+        "cluster": cluster.name,
+        "provider": provider,
+        "subnet": subnet,
+        "netmask": str(subnets.parse(subnet).netmask),
+        "network": network,
+        "boot_timeout": options.boot_timeout,
+        "machines": [],
+    }
+    if provider == "virtualbox":
+        shape["interfaces_before"] = list(vagrant_provider.host_only_interfaces())
+    if provider == "libvirt":
+        virtualization = options.virtualization
+        has_kvm = vagrant_provider.kvm_works()
+        if virtualization == "auto":
+            virtualization = "kvm" if has_kvm else "qemu"
+        if virtualization == "qemu":
+            is_explicit = options.virtualization == "qemu"
+            cause = (
+                "virtualization=qemu is set" if is_explicit else "VT-x and AMD-V are not available"
+            )
+            progress("", f"warning: machines are emulated and slow, because {cause}")
+        elif not has_kvm:
+            progress("", "warning: KVM may hang, because the CPU supports neither VT-x nor AMD-V")
+        shape["libvirt"] = {
+            "driver": virtualization,
+            "mark": mark(cluster),
+            "management_network": nat_network,
+            "management_subnet": nat_subnet,
+            **options.direct_boot,
+        }
+    return shape
+
+
+def _provider(options: Options) -> tuple[str, str]:
+    if options.provider != "auto":
+        return options.provider, "as requested"
+    problems = vagrant_provider.problems("virtualbox")
+    if not problems:
+        return "virtualbox", "VirtualBox works"
+    return "libvirt", f"libvirt works; {problems[0].partition(';')[0]}"
+
+
+def docker_part(specs: Sequence[MachineSpec], progress: Progress) -> dict[str, Any]:
+    """Return the settings with which Vagrant's docker provider runs the node image."""
+    from provision.machines import capabilities
+    from provision.machines.docker.engine import Engine
+    from provision.machines.docker.node_image import NodeImages
+
+    engine = Engine()
+    mask = capabilities.engine_bounding_mask()
+    arguments = ["--cgroupns=private", f"--security-opt=seccomp={capabilities.seccomp_profile()}"]
+    if mask is None or not capabilities.missing(mask):
+        arguments.append("--privileged")
+    else:
+        arguments += [
+            *(f"--cap-add={name}" for name in capabilities.names(mask)),
+            "--security-opt=apparmor=unconfined",
+            "--security-opt=systempaths=unconfined",
+            "--device-cgroup-rule=a *:* rwm",
+        ]
+    if Path("/lib/modules").is_dir():
+        arguments.append("--volume=/lib/modules:/lib/modules:ro")
+    image = specs[0].image if specs else None
+    return {
+        "image": NodeImages(engine).ensure(image, progress),
+        "nameservers": " ".join(host_limits.nameservers()),
+        "create_args": arguments,
+    }

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from provision.errors import MachineError
-from provision.machines.cache import cache_directory
 from provision.machines.driver import ClusterSpec, Progress
 from provision.machines.filelock import file_lock
+from provision.machines.places import cache_directory
 from provision.machines.vagrant.shape import ShapeFolder
 
 if TYPE_CHECKING:

@@ -16,7 +16,6 @@ from provision.runner.keywords import render_bool
 from provision.runner.outcome import Outcome, failure, with_exception
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
-from provision.runner.task.executor import TaskExecutor
 from provision.templating import is_template, unsafe
 
 RUN_ONCE_ACTIONS = frozenset({"add_host", "pause"})
@@ -56,8 +55,9 @@ class Strategy(ABC):
             self._publish_outcome(host, step, outcome)
         return outcome
 
+    @abstractmethod
     def execute(self, host: str, step: Step) -> Outcome:
-        return TaskExecutor(self.play, host, step).run()
+        """Run a task on a host with a ``TaskExecutor``."""
 
     def register(self, host: str, task: Task, outcome: Outcome) -> None:
         assert task.register is not None

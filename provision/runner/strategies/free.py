@@ -8,6 +8,7 @@ from provision.runner.outcome import Outcome
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.strategies.base import Strategy
+from provision.runner.strategies.pipelining import PipeliningExecutor
 
 
 class Free(Strategy):
@@ -24,6 +25,9 @@ class Free(Strategy):
         self._throttled: list[str] = []
         self._started_tasks: set[int] = set()
         self._confirmed_tasks: dict[int, bool] = {}
+
+    def execute(self, host: str, step: Step) -> Outcome:
+        return PipeliningExecutor(self.play, host, step).run()
 
     def run_batch(self) -> None:
         for host in self.play.reachable():

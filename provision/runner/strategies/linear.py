@@ -23,6 +23,7 @@ class Linear(Strategy):
         self._pipeline = Pipeline(play)
 
     def execute(self, host: str, step: Step) -> Outcome:
+        """Run a task with a ``TaskExecutor``. The pipeline also sends the tasks that follow it."""
         return self._pipeline.run(host, step)
 
     def run_batch(self) -> None:

@@ -19,26 +19,31 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections import deque
+from collections.abc import Iterator, Mapping
+from concurrent.futures import Future
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Any
 
+from provision.agent.spec import Spec
+from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Task
-from provision.runner.actions.registry import controller_part
+from provision.runner.actions.registry import ACTIONS, controller_part
 from provision.runner.connections import resolver
 from provision.runner.context import TaskContext
 from provision.runner.events import Status
 from provision.runner.keywords import as_bool
-from provision.runner.outcome import Outcome
+from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.task.executor import TaskExecutor
+from provision.runner.task.loops import Item
 from provision.runner.task.preparation import OPEN_FILES_VARIABLE
 from provision.templating import Scope, is_template
 from provision.templating.names import names_in, names_used
-from provision.transport.session import Request, Session, chains
+from provision.transport.session import Reply, Request, Session, chains
 
-MAX_PENDING_TASKS = 32
-"""The maximum number of tasks in flight per host."""
+MAX_PENDING_CALLS = 32
+"""The maximum number of tasks or loop items in flight per host."""
 
 LOCAL_MODULES = frozenset(
     {"authorized_key", "blockinfile", "copy", "cron", "dpkg_selections", "file", "find", "getent"}
@@ -63,15 +68,60 @@ class _MustWait(Exception):
     """A task cannot be sent before its turn."""
 
 
-class _Sent(NamedTuple):
-    """A task whose turn has not come yet.
+class PipeliningExecutor(TaskExecutor):
+    """An executor that sends calls before their turn, and uses their replies when it comes."""
 
-    Parameters:
-        context: The task's call, which has been sent; None if the task will be skipped.
-    """
+    _context: TaskContext | None = None
+    _reply: Future[Reply] | None = None
 
-    executor: TaskExecutor
-    context: TaskContext | None
+    def prepare(self, variables: Mapping[str, Any]) -> TaskContext | None:
+        """Render a call before its turn, or return None if the task will be skipped.
+
+        Parameters:
+            variables: The variables of the loop's item, if there is one.
+
+        Raises:
+            ProvisionError: The task will fail with this error.
+        """
+        scope = self.scope.child(variables) if variables else self.scope
+        self.preparation.read_no_log(scope)
+        if self.preparation.false_condition(scope) is not None:
+            return None
+        context = self.preparation.context(scope, variables)
+        return None if context.check and not self.spec.check_mode else context
+
+    def send(self, context: TaskContext, request: Request) -> None:
+        """Send the call of a task without a loop."""
+        self._context, self._reply = context, context.submit(request)
+
+    def _iterate(self, items: list[Item]) -> Iterator[Item]:
+        """Send the calls of later items, so that the loop takes only one round trip."""
+        if len(items) < 2 or not _are_independent(self.task, self.spec, self.scope):
+            yield from items
+            return
+        calls = map(self._send_item, items)
+        pending = deque(itertools.islice(calls, MAX_PENDING_CALLS))
+        for item in items:
+            pending.extend(itertools.islice(calls, 1))
+            self._context, self._reply = pending.popleft()
+            yield item
+
+    def _send_item(self, item: Item) -> tuple[TaskContext | None, Future[Reply] | None]:
+        with contextlib.suppress(Exception):  # it is raised again when it is the item's turn
+            if context := self.prepare(item.variables):
+                return context, context.submit(context.request(self.task.action, context.args))
+        return None, None
+
+    def _run_attempts(self, scope: Scope, item: Mapping[str, Any]) -> Result:
+        if self._context is None:
+            return super()._run_attempts(scope, item)
+        return self._attempt(self._context)
+
+    def _call(self, context: TaskContext) -> Result:
+        reply = self._reply.result() if self._reply else None
+        if reply is None or reply.dropped:
+            return super()._call(context)
+        return context.result_of(reply)
 
 
 class Pipeline:
@@ -79,7 +129,7 @@ class Pipeline:
 
     def __init__(self, play: PlayState) -> None:
         self._play = play
-        self._sent: dict[str, deque[_Sent]] = {}
+        self._sent: dict[str, deque[PipeliningExecutor]] = {}
         self._suitable: dict[int, bool] = {}
         self._names: dict[int, frozenset[str] | None] = {}
         options = play.run.options
@@ -96,7 +146,7 @@ class Pipeline:
         sent = self._sent.get(host)
         if not sent:
             return False
-        first = sent[0].executor.step
+        first = sent[0].step
         return first.task is step.task and first.path == step.path
 
     def run(self, host: str, step: Step) -> Outcome:
@@ -104,18 +154,15 @@ class Pipeline:
         if self._enabled and not self.is_sent(host, step):
             self._sent[host] = deque(self._send(host, step))
         sent = self._sent.get(host)
-        if sent:
-            executor, context = sent.popleft()
-            outcome = executor.run(context)
-        else:
-            outcome = TaskExecutor(self._play, host, step).run()
+        executor = sent.popleft() if sent else PipeliningExecutor(self._play, host, step)
+        outcome = executor.run()
         if outcome.status in (Status.FAILED, Status.UNREACHABLE):
             self._sent.pop(host, None)  # the node has dropped the rest
         return outcome
 
-    def _send(self, host: str, first: Step) -> list[_Sent]:
+    def _send(self, host: str, first: Step) -> list[PipeliningExecutor]:
         """Send a task and those that follow it, as far as possible."""
-        sent: list[_Sent] = []
+        sent: list[PipeliningExecutor] = []
         if not self._is_suitable(first.task) or self._play.vars_files.are_missing(host):
             return sent
         chain = next(chains)
@@ -123,22 +170,22 @@ class Pipeline:
         pending = set(_CROSS_HOST_VARIABLES)
         following = self._play.cursors[host].following()
         with contextlib.ExitStack() as stack:
-            for step in itertools.islice(itertools.chain([first], following), MAX_PENDING_TASKS):
+            for step in itertools.islice(itertools.chain([first], following), MAX_PENDING_CALLS):
                 task = step.task
                 if not self._is_suitable(task):
                     break
                 try:
-                    executor = TaskExecutor(self._play, host, step)
+                    executor = PipeliningExecutor(self._play, host, step)
                     self._check_variables(executor, pending)
-                    context = executor.preparation.prepare(executor.scope)
+                    context = executor.prepare({})
                     if context is not None:
                         if session is not None and context.session is not session:
                             break
                         request = _request_of(context, pending)
-                        context.sent = context.submit(replace(request, chain=chain))
+                        executor.send(context, replace(request, chain=chain))
                 except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
                     break
-                sent.append(_Sent(executor, context))
+                sent.append(executor)
                 if context is not None and session is None:
                     if context.opened is None:  # the host is unreachable
                         break
@@ -189,6 +236,25 @@ class Pipeline:
             or any(is_template(name) or not handlers.for_notification(name) for name in task.notify)
             or any(name == "ansible_facts" for name, _ in executor.spec.returns)
         )
+
+
+def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
+    """Return whether no item of a loop can depend on the result of an earlier one."""
+    loop = task.loop
+    waits = task.until or task.retries is not None or (loop and (loop.pause or loop.break_when))
+    delegates = task.settings.delegate_to is not None
+    sets_facts = any(name == "ansible_facts" for name, _ in spec.returns)
+    if waits or delegates or sets_facts or task.action in ACTIONS or isinstance(spec, ForeignSpec):
+        return False
+    if task.register is None:
+        return True
+    settings = task.settings
+    values = [task.args, settings.environment, settings.module_defaults, settings.become_user]
+    names = names_used(values, settings.when)
+    if names is None or task.register in names:
+        return False
+    dependencies = [scope.uses(name) for name in names]
+    return all(used is not None and task.register not in used for used in dependencies)
 
 
 def _check_names(names: frozenset[str] | None, scope: Scope, pending: set[str]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from provision.errors import (
@@ -27,7 +27,7 @@ from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.task import check_mode, conditions
-from provision.runner.task.loops import Item, combine, items_of, items_with_calls
+from provision.runner.task.loops import Item, combine, items_of
 from provision.runner.task.preparation import TaskPreparation
 from provision.runner.variables.collected import update_of
 from provision.templating import Scope, is_template
@@ -65,16 +65,12 @@ class TaskExecutor:
         self._ignore_errors = True
         self._ignore_unreachable = True
 
-    def run(self, sent: TaskContext | None = None) -> Outcome:
-        """Run the task with all its items and attempts.
-
-        Parameters:
-            sent: The task's call, if it has been prepared and sent before its turn.
-        """
+    def run(self) -> Outcome:
+        """Run the task with all its items and attempts."""
         started = time.monotonic()
         outcome = self.outcome
         try:
-            result = self._run_loop() if self.task.loop is not None else self._run_once(sent)
+            result = self._run_loop() if self.task.loop is not None else self._run_once()
         except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._skip_in_check_mode(self._error_result(error), self.scope)
             self._record_effects(result, self.scope)
@@ -109,13 +105,13 @@ class TaskExecutor:
 
     # loops
 
-    def _run_once(self, sent: TaskContext | None) -> Result:
+    def _run_once(self) -> Result:
         try:
             self.preparation.read_no_log(self.scope)
         except ProvisionError:
             self._censor.no_log = False  # nothing has run yet, so there is nothing to hide
             raise
-        result = self._run_turn(self.scope, {}, sent)
+        result = self._run_turn(self.scope, {})
         self._record_effects(result, self.scope)
         return result
 
@@ -141,14 +137,11 @@ class TaskExecutor:
         item_results: list[Result] = []
         pause = self.preparation.number("pause", task.loop.pause, 0.0, self.scope)
         registered: dict[str, Any] = {}
-        for item, sent in items_with_calls(task, self.spec, items, self.scope, self._send_item):
+        for item in self._iterate(items):
             if item_results and pause and self._run.canceled.wait(pause):
                 break
-            if sent is not None:
-                scope = sent.scope
-            else:
-                scope = self.scope.child({**item.variables, **registered})
-            result = self._run_item(item, scope, sent)
+            scope = self.scope.child({**item.variables, **registered})
+            result = self._run_item(item, scope)
             item_results.append(result)
             if task.register:
                 registered[task.register] = result
@@ -156,20 +149,14 @@ class TaskExecutor:
                 break
         return combine(item_results)
 
-    def _send_item(self, item: Item) -> TaskContext | None:
-        """Send an item's call without waiting for the reply. Return None if that fails."""
-        try:
-            context = self.preparation.prepare(self.scope.child(item.variables), item.variables)
-            if context is not None:
-                context.sent = context.submit(context.request(self.task.action, context.args))
-        except Exception:  # noqa: BLE001  it is raised again when it is the item's turn
-            return None
-        return context
+    def _iterate(self, items: list[Item]) -> Iterator[Item]:
+        """Yield each item when it is its turn."""
+        return iter(items)
 
-    def _run_item(self, item: Item, scope: Scope, sent: TaskContext | None) -> Result:
+    def _run_item(self, item: Item, scope: Scope) -> Result:
         outcome = self.outcome
         included_before = len(outcome.included)
-        result = self._run_turn(scope, item.variables, sent)
+        result = self._run_turn(scope, item.variables)
         result.update(item.registered)
         label = self._label(item, scope, result)
         for included in outcome.included[included_before:]:
@@ -201,11 +188,11 @@ class TaskExecutor:
 
     # attempts
 
-    def _run_turn(self, scope: Scope, item: Mapping[str, Any], sent: TaskContext | None) -> Result:
+    def _run_turn(self, scope: Scope, item: Mapping[str, Any]) -> Result:
         """Run the task for one item, or once if it has no loop."""
         try:
             self.preparation.read_no_log(scope)
-            result = self._attempt(sent) if sent else self._run_attempts(scope, item)
+            result = self._run_attempts(scope, item)
         except Exception as error:  # noqa: BLE001  errors become the task's result
             result = self._error_result(error)
         return results.add_reason(self._skip_in_check_mode(result, scope))
@@ -273,11 +260,7 @@ class TaskExecutor:
         return result
 
     def _call(self, context: TaskContext) -> Result:
-        """Return the result of the task's call. Send the call unless it has been sent already."""
-        if context.sent is not None:
-            reply, context.sent = context.sent.result(), None
-            if not reply.dropped:
-                return context.result_of(reply)
+        """Run the task's action on the controller, or call its module on the node."""
         action = controller_part(self.task, self.spec)
         return action(context) if action else context.call(self.task.action, context.args)
 

@@ -2,24 +2,18 @@
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from provision.agent.spec import Spec
 from provision.errors import Location, TaskFailed
 from provision.located import location_of
-from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Loop, Task
 from provision.playbook.values import identifier
-from provision.runner.actions.registry import ACTIONS
-from provision.runner.context import TaskContext
 from provision.runner.keywords import as_bool
 from provision.runner.outcome import Result
 from provision.templating import OMIT, Scope, Templar, is_template, look_up
 from provision.templating.lazy import finalize, wrap
-from provision.templating.names import names_used
 from provision.templating.undefined import Undefined
 
 _HINTS: dict[type, str] = {
@@ -27,9 +21,6 @@ _HINTS: dict[type, str] = {
     type(None): 'write loop: "{{ variable | default([], true) }}" if the value can be null',
 }
 """Hints for loops that are not lists, by their type."""
-
-MAX_PENDING_CALLS = 32
-"""The maximum number of calls in flight for a loop."""
 
 
 @dataclass(slots=True)
@@ -64,50 +55,6 @@ def items_of(task: Task, scope: Scope, templar: Templar) -> list[Item]:
     values = _values(task, loop, scope, templar)
     loop = _with_rendered_control(loop, scope, templar, task.at)
     return [_item(loop, values, number) for number in range(len(values))]
-
-
-def items_with_calls(
-    task: Task,
-    spec: Spec,
-    items: list[Item],
-    scope: Scope,
-    send: Callable[[Item], TaskContext | None],
-) -> Iterator[tuple[Item, TaskContext | None]]:
-    """Yield each item, and the call that has been sent for it or None.
-
-    If no item depends on the result of an earlier one, ``send`` sends up to ``MAX_PENDING_CALLS``
-    calls before the first reply arrives, so that the loop takes one round trip. The node runs them
-    in order.
-    """
-    if len(items) < 2 or not _are_independent(task, spec, scope):
-        for item in items:
-            yield item, None
-        return
-    waiting: deque[tuple[Item, TaskContext | None]] = deque()
-    for item in items:
-        waiting.append((item, send(item)))
-        if len(waiting) > MAX_PENDING_CALLS:
-            yield waiting.popleft()
-    yield from waiting
-
-
-def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
-    """Return whether no item of a loop can depend on the result of an earlier one."""
-    loop = task.loop
-    waits = task.until or task.retries is not None or (loop and (loop.pause or loop.break_when))
-    delegates = task.settings.delegate_to is not None
-    sets_facts = any(name == "ansible_facts" for name, _ in spec.returns)
-    if waits or delegates or sets_facts or task.action in ACTIONS or isinstance(spec, ForeignSpec):
-        return False
-    if task.register is None:
-        return True
-    settings = task.settings
-    values = [task.args, settings.environment, settings.module_defaults, settings.become_user]
-    names = names_used(values, settings.when)
-    if names is None or task.register in names:
-        return False
-    dependencies = [scope.uses(name) for name in names]
-    return all(used is not None and task.register not in used for used in dependencies)
 
 
 def _values(task: Task, loop: Loop, scope: Scope, templar: Templar) -> Sequence[Any]:

@@ -1,13 +1,14 @@
-"""Render a task's keywords and arguments for one host, before its module runs."""
+"""Render a task's keywords and arguments for one host, and find the host of ``delegate_to``."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from provision.agent.spec import Spec
 from provision.errors import PlaybookError, TaskFailed, TemplateError
+from provision.located import location_of
 from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Task
 from provision.runner.actions import background
@@ -21,8 +22,9 @@ from provision.runner.play.cursor import Step
 from provision.runner.play.state import PlayState
 from provision.runner.task import conditions
 from provision.runner.task.arguments import environment_of, prepare_arguments
-from provision.runner.task.delegation import Delegate, connection_variables, find_delegate
-from provision.templating import OMIT, Scope
+from provision.runner.variables.layers import Layers
+from provision.runner.variables.magic import HostVars
+from provision.templating import OMIT, Scope, is_template
 
 MAX_TIMEOUT = 100_000_000
 """The maximum ``timeout`` in seconds. Timers cannot be set for much longer."""
@@ -65,18 +67,6 @@ class TaskPreparation:
         spec = self._run.catalog.of_task(task.action)
         assert spec is not None
         return task, spec
-
-    def prepare(self, scope: Scope, item: Mapping[str, Any] | None = None) -> TaskContext | None:
-        """Render the task's call before its turn, or return None if the task will be skipped.
-
-        Raises:
-            ProvisionError: The task will fail with this error.
-        """
-        self.read_no_log(scope)
-        if self.false_condition(scope) is not None:
-            return None
-        context = self.context(scope, item or {})
-        return None if context.check and not self.spec.check_mode else context
 
     def context(
         self, scope: Scope, item: Mapping[str, Any], args: Mapping[str, Any] | None = None
@@ -186,3 +176,57 @@ class TaskPreparation:
     def _publish_output(self, text: str) -> None:
         text = self.censor.text(text)
         self._run.publish(Output(task_id=self.task.id, host=self._host, text=text))
+
+
+class Delegate(NamedTuple):
+    """The host that runs a task instead of the task's own host.
+
+    Parameters:
+        layers: The delegate's variables as written. They determine how to connect.
+        scope: The same variables, rendered on use.
+    """
+
+    name: str
+    layers: Layers
+    scope: Scope
+
+    def variables(self, host: str) -> HostVars:
+        """Return ``ansible_delegated_vars`` of a task for ``host``."""
+        scope = self.scope.child({"inventory_hostname": host})
+        return HostVars(lambda: {self.name: None}, lambda _: scope)
+
+
+def find_delegate(
+    play: PlayState, task: Task, extras: tuple[Mapping[str, Any], ...], scope: Scope
+) -> Delegate | None:
+    """Return the host that ``delegate_to`` names, or None if its value is empty.
+
+    Raises:
+        TemplateError: The template cannot be rendered.
+        TaskFailed: The value is not the name of a host.
+    """
+    value = task.settings.delegate_to
+    name = play.run.templar.render(value, scope, at=task.at) if is_template(value) else value
+    if name is None or name is OMIT or name == "":
+        return None
+    if not isinstance(name, str):
+        raise TaskFailed(
+            f"delegate_to must name a host, not {name!r}", at=location_of(value) or task.at
+        )
+    layers = play.layers(name, task, extras)
+    return Delegate(str(name), layers, play.scope_of(layers, task))
+
+
+def connection_variables(layers: Layers, delegate: Delegate) -> dict[str, Any]:
+    """Return the delegate's connection variables, except those set for the original host."""
+    *higher_layers, defaults = layers.layers
+    variables = {
+        name: delegate.scope[name]
+        for name in defaults
+        if not any(name in layer for layer in higher_layers) and name in delegate.scope
+    }
+    if "ansible_host" in variables and not any(
+        "ansible_host" in layer for layer in delegate.layers.layers[:-1]
+    ):
+        variables["ansible_host"] = delegate.name  # even for an implicit localhost, as in Ansible
+    return variables

@@ -16,9 +16,8 @@ from provision.templating.filters.hashing import HASHING
 from provision.templating.filters.lists import LISTS
 from provision.templating.filters.mappings import MAPPINGS
 from provision.templating.filters.numbers import NUMBERS
-from provision.templating.filters.paths import PATHS
 from provision.templating.filters.serial import SERIAL
-from provision.templating.filters.text import TEXT
+from provision.templating.filters.text import PATHS, TEXT
 from provision.templating.versions import version
 
 _BUILTIN: dict[str, Callable[..., Any]] = {

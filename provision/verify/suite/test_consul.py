@@ -25,7 +25,7 @@ def test_http_api_is_on_loopback_only(host: Any) -> None:
     fail_if(addresses != ["127.0.0.1"], host, problem, hint="run `provision bootstrap consul`")
 
 
-def test_secrets_are_not_for_everyone(host: Any) -> None:
+def test_secrets_are_private(host: Any) -> None:
     find_secrets = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
     files = host.check_output(f"{find_secrets} | xargs -r -I% find % -perm /o=rwx").strip()
     problem = "lets all its users read Consul's secrets"

@@ -25,7 +25,7 @@ def test_engine_answers(host: Any, cluster: ClusterView) -> None:
     assert engine_info(host, cluster)["ServerVersion"]
 
 
-def test_socket_is_not_for_everyone(host: Any) -> None:
+def test_socket_is_private(host: Any) -> None:
     """Users who can write to the socket can become root on the node."""
     kind, _, mode = host.run("stat -Lc %F,%a /var/run/docker.sock").stdout.strip().partition(",")
     hint = "run `systemctl restart docker.socket` on the node"

@@ -26,7 +26,7 @@ import docker
 import pytest
 import yaml
 
-from provision.machines.cache import cache_directory
+from provision.machines.places import cache_directory
 from provision.verify.consul_tokens import ConsulTokens
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.secret_search import (

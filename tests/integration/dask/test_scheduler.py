@@ -27,8 +27,8 @@ from provision.runner.events import (
 )
 from provision.runner.options import RunOptions
 from provision.runner.run import run
-from provision.transport.remote import worker
-from provision.transport.remote.scheduler import Scheduler, dask_sessions
+from provision.transport.dask import worker
+from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Sessions
 from tests.integration.dask.conftest import DaskCluster, start
 
@@ -296,7 +296,7 @@ def test_unreachable_schedulers_and_workers_of_another_version_are_refused(
     dask: DaskCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pytest.raises(UsageError, match=r"no Dask scheduler answers at tcp://127\.0\.0\.1:9"):
-        monkeypatch.setattr("provision.transport.remote.scheduler.CONNECT_TIMEOUT", 1)
+        monkeypatch.setattr("provision.transport.dask.scheduler.CONNECT_TIMEOUT", 1)
         dask_sessions(Scheduler("tcp://127.0.0.1:9"), print)
     identity = worker.identify()
     for key, value, message in (
@@ -305,7 +305,7 @@ def test_unreachable_schedulers_and_workers_of_another_version_are_refused(
         ("agent", "other", "has another build of provision"),
     ):
         monkeypatch.setattr(
-            "provision.transport.remote.scheduler.own_identity",
+            "provision.transport.dask.scheduler.own_identity",
             lambda key=key, value=value: {**identity, key: value},
         )
         with pytest.raises(UsageError, match=message):
@@ -339,7 +339,7 @@ def test_dask_is_not_imported_without_a_scheduler(tmp_path: Path) -> None:
         "import sys; from provision.cli.app import run; "
         f"assert run(['play', {str(playbook)!r}, '-i', 'localhost,']) == 0; "
         "print([m for m in sys.modules if m.startswith(('dask', 'distributed', "
-        "'provision.transport.remote'))])"
+        "'provision.transport.dask'))])"
     )
     result = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=True

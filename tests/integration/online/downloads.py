@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.machines.cache import cache_directory
 from provision.machines.debian_sources import host_mirror
 from provision.machines.filelock import file_lock
+from provision.machines.places import cache_directory
 
 
 def cached_folder(name: str, make: Callable[[Path], None]) -> Path:

@@ -18,7 +18,7 @@ from provision.cluster.machine_lookup import find
 from provision.cluster.operation import Operation
 from provision.cluster.plan import compare
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
-from provision.cluster.up import Work, create_machines
+from provision.cluster.up import UpContext, create_machines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (
     ClusterSpec,
@@ -132,7 +132,7 @@ def test_up_tells_new_machines_from_those_that_it_only_started(tmp_path: Path) -
     cluster = static_cluster(tmp_path, {}, shape)
     cluster.driver = MachinesInStates(states)
     output = CommandOutput()
-    work = Work(
+    context = UpContext(
         plan=compare("lab", shape, shape, states),
         cluster=cluster,
         sessions=SessionPool(),
@@ -143,8 +143,8 @@ def test_up_tells_new_machines_from_those_that_it_only_started(tmp_path: Path) -
     )
     phase = output.phase("Machines")
     with cluster.store.lock():
-        create_machines(work, phase)
-    assert list(work.machines.values()) == ["running", "started", "created", "adopted"]
+        create_machines(context, phase)
+    assert list(context.machines.values()) == ["running", "started", "created", "adopted"]
     assert phase.result == "1 created, 1 adopted, 1 started, 1 running"
 
 
@@ -155,8 +155,8 @@ def cluster_of(workspace: Path, size: int) -> Cluster:
 
 
 def run_operation(workspace: Path) -> None:
-    with Operation.open(workspace, "lab", progress=print) as work:
-        work.cluster.save()
+    with Operation.open(workspace, "lab", progress=print) as operation:
+        operation.cluster.save()
 
 
 def remove_first_node(workspace: Path) -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import engines, tls
+from provision.cluster import docker_tls, engines
 from provision.cluster.cluster import Cluster
 from provision.cluster.engines import get_over_tls
 from provision.errors import MachineError, Unreachable
@@ -41,14 +41,14 @@ class _Engine(BaseHTTPRequestHandler):
 def cluster(tmp_path: Path) -> Cluster:
     local = Endpoint("127.0.0.1", "root", cluster_address="127.0.0.1", published={ENGINE_PORT: 1})
     cluster = static_cluster(tmp_path, {NODE: local})
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     return cluster
 
 
 @pytest.fixture
 def engine(cluster: Cluster) -> Iterator[None]:
     """Start an Engine that accepts only clients with the cluster's certificates."""
-    files = tls.TlsFiles.of(cluster.store)
+    files = docker_tls.TlsFiles.of(cluster.store)
     trusted = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=files.authority[0])
     trusted.verify_mode = ssl.CERT_REQUIRED
     trusted.load_cert_chain(*files.server(NODE))

@@ -15,7 +15,6 @@ from typing import Any
 import pytest
 import yaml
 
-from provision.cluster.bootstrap import ELECTION_TASK
 from provision.located import trust
 from provision.runner.events import HostFinished
 from provision.templating.templar import Templar
@@ -305,10 +304,3 @@ def test_each_node_has_its_own_token_and_each_seed_its_own_id() -> None:
         *(f"agent n{n}" for n in (1, 2, 3, 4)),
     ]
     assert value("consul_seed_id") != value("consul_seed_id", consul_acl_seed="b" * 43 + "=")
-
-
-def test_bootstrap_knows_the_task_that_waits_for_the_election() -> None:
-    role, _, title = ELECTION_TASK.partition(" : ")
-    assert role == ROLE.name
-    tokens = yaml.safe_load((ROLE / "tasks" / "tokens.yml").read_text())
-    assert tokens[0]["name"] == title

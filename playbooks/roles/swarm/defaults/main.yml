@@ -19,21 +19,21 @@ swarm_subnet_size: 0
 # created. Under ansible-playbook it needs version 6 of Docker's SDK for Python on the node.
 swarm_data_path_port: 0
 
-# Require the unlock key when a manager restarts. Null keeps the present setting.
+# Require the unlock key when a manager restarts. Null keeps the current setting.
 # provision keeps the key in the cluster's group_vars/all/secrets.yml; `provision swarm unlock` uses it.
 swarm_autolock: null
 
-# Hours for which node certificates are valid. 0 keeps the present value (Docker's default: 2160).
+# Hours for which node certificates are valid. 0 keeps the current value (Docker's default: 2160).
 swarm_certificate_hours: 0
 
-# Number of old tasks kept per replica. Null keeps the present value (Docker's default: 5).
+# Number of old tasks kept per replica. Null keeps the current value (Docker's default: 5).
 swarm_task_history: null
 
 # Run no tasks on managers.
 swarm_drain_managers: false
 
 # Availability of the node: active, pause (no new tasks) or drain (no tasks); a host variable. Empty keeps
-# the present value.
+# the current value.
 swarm_availability: "{{ 'drain' if swarm_drain_managers | bool and inventory_hostname in groups['swarm_managers'] else '' }}"
 
 # Labels of this node in the swarm; a host variable. Labels set by others are kept.

@@ -21,7 +21,7 @@ argument_specs:
       swarm_certificate_hours:
         type: int
         default: 0
-        description: Hours for which node certificates are valid; 0 keeps the present value.
+        description: Hours for which node certificates are valid; 0 keeps the current value.
       swarm_task_history:
         type: int
         description: Number of old tasks kept per replica. Unchanged if not set.
@@ -32,7 +32,7 @@ argument_specs:
       swarm_availability:
         type: str
         choices: ["", active, pause, drain]
-        description: Availability of the node for tasks; a host variable. Empty keeps the present value.
+        description: Availability of the node for tasks; a host variable. Empty keeps the current value.
       swarm_default_addr_pool:
         type: list
         elements: str

@@ -19,8 +19,8 @@ from provision.cluster.consul import access, backup
 from provision.cluster.consul.departure import _entries, _remaining_entries, quorum
 from provision.cluster.consul.recover import Loss
 from provision.cluster.consul.upgrade import upgrade
+from provision.cluster.docker_tls import TlsFiles
 from provision.cluster.shape import Shape
-from provision.cluster.tls import TlsFiles
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse, Node
@@ -148,7 +148,7 @@ def test_an_older_version_of_consul_is_refused_first(
     monkeypatch.setattr(module, "versions", lambda view: {"n1": "1.10.2", "n2": "1.9.17"})
     lines: list[str] = []
 
-    class Work:
+    class FakeOperation:
         view = None
 
         def __init__(self, cluster: Cluster) -> None:
@@ -158,7 +158,7 @@ def test_an_older_version_of_consul_is_refused_first(
             lines.append(f"{len(list(checks))} checks")  # type: ignore[call-overload]
 
     with pytest.raises(UsageError, match=r"Consul 1\.9\.17 may not .* running version 1\.10\.2"):
-        upgrade(Work(cluster), {"consul_version": "1.9.17"})  # type: ignore[arg-type]
+        upgrade(FakeOperation(cluster), {"consul_version": "1.9.17"})  # type: ignore[arg-type]
     assert json.dumps(lines).endswith('checks"]')
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, tls
+from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.machines.driver import Endpoint
@@ -42,7 +42,7 @@ def make_cluster() -> Make:
         shape = Shape(nodes=3, managers=3, named=(named,))
         cluster = static_cluster(workspace, endpoints, shape, subnet="10.0.0.0/24")
         store.ensure_keypair()
-        tls.ensure(cluster)
+        docker_tls.ensure(cluster)
         consul_tls.ensure(cluster)
         return cluster
 

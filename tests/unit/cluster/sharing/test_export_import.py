@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, tls
+from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.down import down
 from provision.cluster.grants import Grants
@@ -51,7 +51,7 @@ def test_an_imported_cluster_has_the_same_nodes_in_the_same_roles(
     assert result.cluster.store.read_secrets() == cluster.store.read_secrets()
     hosts = load_inventory([str(result.cluster.store.inventory)]).hosts
     assert sorted(hosts) == sorted(cluster.endpoints)
-    assert tls.client_files(result.cluster, "web-1")
+    assert docker_tls.client_files(result.cluster, "web-1")
 
 
 def test_keys_of_authorities_are_not_imported(cluster: Cluster, tmp_path: Path) -> None:
@@ -61,7 +61,7 @@ def test_keys_of_authorities_are_not_imported(cluster: Cluster, tmp_path: Path) 
     assert {"tls/cert.pem", "tls/key.pem", "consul/cert.pem", "imported.json"} <= files
     store = result.cluster.store
     assert store.ensure_identity() != cluster.store.ensure_identity()
-    for ensure in (tls.ensure, consul_tls.ensure):
+    for ensure in (docker_tls.ensure, consul_tls.ensure):
         with pytest.raises(UsageError, match="the key of the certificate authority"):
             ensure(result.cluster)
 
@@ -95,9 +95,9 @@ def test_down_keeps_the_machines_of_an_imported_cluster(cluster: Cluster, tmp_pa
 
 def test_a_person_gets_their_own_keys_and_nobody_elses(cluster: Cluster, tmp_path: Path) -> None:
     grant = Grants(cluster.store).add("ci")
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     result = import_cluster(tmp_path / "there", exported(cluster, "ci"), PASSPHRASE)
-    files = tls.TlsFiles.of(result.cluster.store)
+    files = docker_tls.TlsFiles.of(result.cluster.store)
     for imported, granted in zip(files.client, grant.certificate, strict=True):
         assert imported.read_text() == granted.read_text()
     assert result.cluster.store.private_key.read_text() == grant.private_key.read_text()
@@ -107,8 +107,8 @@ def test_a_person_gets_their_own_keys_and_nobody_elses(cluster: Cluster, tmp_pat
     )
     for secret in (
         cluster.store.private_key,
-        tls.TlsFiles.of(cluster.store).client[1],
-        tls.TlsFiles.of(cluster.store).authority[1],
+        docker_tls.TlsFiles.of(cluster.store).client[1],
+        docker_tls.TlsFiles.of(cluster.store).authority[1],
         consul_tls.files_of(cluster.store).authority[1],
         grant.folder / "ca-key.pem",
     ):
@@ -177,7 +177,7 @@ def test_a_newer_export_replaces_an_older_one(cluster: Cluster, tmp_path: Path) 
 
 def test_taking_over_brings_everything(cluster: Cluster, tmp_path: Path) -> None:
     Grants(cluster.store).add("ci")
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     own_key = tmp_path / "own"
     own_key.write_text("")
     text = exported(cluster)
@@ -189,7 +189,7 @@ def test_taking_over_brings_everything(cluster: Cluster, tmp_path: Path) -> None
     assert imported.nodes == cluster.nodes
     assert imported.endpoints["web-1"].key_file == own_key
     assert imported.shape.named[0].options["key"] == str(own_key)
-    assert tls.ensure(imported) == tls.Issued(False, False, [])
+    assert docker_tls.ensure(imported) == docker_tls.Issued(False, False, [])
     assert not imported.store.imported.exists()
     with pytest.raises(UsageError, match="ci's access to cluster 'lab', so the cluster cannot"):
         import_cluster(tmp_path / "more", exported(cluster, "ci"), PASSPHRASE, take_over=True)

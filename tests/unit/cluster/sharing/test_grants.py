@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.grants import SPARE_AUTHORITIES, Grants
 from provision.cluster.sharing import ssh_keys
@@ -23,8 +23,8 @@ def key_of_ann(tmp_path: Path) -> Path:
 
 
 def accepted(cluster: Cluster) -> str:
-    tls.ensure(cluster)
-    return tls.TlsFiles.of(cluster.store).accepted.read_text()
+    docker_tls.ensure(cluster)
+    return docker_tls.TlsFiles.of(cluster.store).accepted.read_text()
 
 
 def people_with_access(cluster: Cluster) -> list[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from provision.agent.engine_api import Engine
-from provision.cluster import tls
+from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.workloads import docker_client
 from provision.machines.driver import Endpoint
@@ -19,7 +19,7 @@ NODE = "lab-node-1"
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
     created = static_cluster(tmp_path, {NODE: Endpoint("192.0.2.1", "admin", cluster_address="")})
-    tls.ensure(created)
+    docker_tls.ensure(created)
     return created
 
 

@@ -14,9 +14,9 @@ from urllib.parse import urlsplit
 
 from provision.errors import UsageError
 from provision.extras import install_command
-from provision.transport.remote import worker
-from provision.transport.remote.link import WorkerLink
-from provision.transport.remote.sessions import DaskSessions
+from provision.transport.dask import worker
+from provision.transport.dask.link import WorkerLink
+from provision.transport.dask.sessions import DaskSessions
 
 if TYPE_CHECKING:
     from distributed import Client

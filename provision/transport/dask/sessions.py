@@ -11,10 +11,9 @@ from concurrent.futures import Future
 from typing import Any, Self
 
 from provision.errors import Unreachable
+from provision.transport.dask.link import NotSent, WorkerLink
+from provision.transport.dask.messages import Call, Open, Opened, Raw, Reset, as_json, read_access
 from provision.transport.pool import SessionPool, Shelf
-from provision.transport.remote.access import read_access
-from provision.transport.remote.link import NotSent, WorkerLink
-from provision.transport.remote.messages import Call, Open, Opened, Raw, Reset, as_json
 from provision.transport.session import Reply, Request, Session
 from provision.transport.target import Become, Target
 

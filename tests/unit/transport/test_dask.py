@@ -13,10 +13,9 @@ from typing import Any
 import pytest
 
 from provision.errors import Unreachable, UsageError
-from provision.transport.remote import worker
-from provision.transport.remote.access import read_access, with_access_files
-from provision.transport.remote.link import NotSent, WorkerLink
-from provision.transport.remote.messages import (
+from provision.transport.dask import worker
+from provision.transport.dask.link import NotSent, WorkerLink
+from provision.transport.dask.messages import (
     Envelope,
     HostAccess,
     Order,
@@ -24,8 +23,10 @@ from provision.transport.remote.messages import (
     Reset,
     as_json,
     from_json,
+    read_access,
+    with_access_files,
 )
-from provision.transport.remote.scheduler import Scheduler, dask_sessions
+from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Request
 from provision.transport.target import Become, Target
 
@@ -182,7 +183,7 @@ def test_certificates_need_three_files_and_tls(tmp_path: Path) -> None:
 def test_unencrypted_connections_to_other_machines_cause_a_warning(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    from provision.transport.remote import scheduler
+    from provision.transport.dask import scheduler
 
     def refuse(*args: object) -> None:
         raise UsageError("not here")

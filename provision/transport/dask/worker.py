@@ -18,10 +18,7 @@ from typing import Any
 from provision import __version__
 from provision.errors import ProvisionError, Unreachable
 from provision.transport.channel import Connection
-from provision.transport.payload import payload
-from provision.transport.pool import SessionPool
-from provision.transport.remote.access import with_access_files
-from provision.transport.remote.messages import (
+from provision.transport.dask.messages import (
     Call,
     Envelope,
     HostAccess,
@@ -32,7 +29,10 @@ from provision.transport.remote.messages import (
     Reset,
     Update,
     from_json,
+    with_access_files,
 )
+from provision.transport.payload import payload
+from provision.transport.pool import SessionPool
 from provision.transport.session import Reply, Session
 from provision.transport.target import Target
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from provision.errors import Unreachable
-from provision.transport.remote import worker
-from provision.transport.remote.messages import Envelope, Order, Update
+from provision.transport.dask import worker
+from provision.transport.dask.messages import Envelope, Order, Update
 
 LONG_POLL_SECONDS = 10.0
 """Seconds that a worker waits for updates before it returns an empty list."""

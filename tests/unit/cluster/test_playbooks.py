@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import plays
+from provision.cluster import playbooks
 from provision.errors import MachineError
 from provision.inventory import load_inventory
 from provision.transport.pool import SessionPool
@@ -34,7 +34,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     """Two local hosts, whose shipped playbooks are in the test's folder."""
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("all: {hosts: {one: {}, two: {}}, vars: {ansible_connection: local}}\n")
-    monkeypatch.setattr(plays, "resource", lambda _, name: tmp_path / name)
+    monkeypatch.setattr(playbooks, "resource", lambda _, name: tmp_path / name)
     return cluster_of(inventory)
 
 
@@ -48,7 +48,7 @@ def cluster_of(inventory: Path) -> Any:
 def test_the_error_names_the_failed_task_and_its_message(tmp_path: Path, cluster: Any) -> None:
     (tmp_path / "work.yml").write_text(PLAY)
     with SessionPool() as sessions, pytest.raises(MachineError) as raised:
-        plays.run_playbooks(cluster, ["work"], sessions=sessions, hint="install it")
+        playbooks.run_playbooks(cluster, ["work"], sessions=sessions, hint="install it")
     assert str(raised.value).splitlines()[:2] == [
         "the playbook work failed",
         "  one: Look for what is missing: no package found on one",
@@ -60,7 +60,7 @@ def test_the_error_names_the_failed_task_and_its_message(tmp_path: Path, cluster
 def test_shipped_playbooks_give_every_task_a_timeout(
     tmp_path: Path, cluster: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(plays, "TASK_TIMEOUT", 0.5)
+    monkeypatch.setattr(playbooks, "TASK_TIMEOUT", 0.5)
     (tmp_path / "work.yml").write_text(
         "- hosts: one\n  gather_facts: false\n  tasks: [{command: sleep 60}]\n"
     )
@@ -68,7 +68,7 @@ def test_shipped_playbooks_give_every_task_a_timeout(
         SessionPool() as sessions,
         pytest.raises(MachineError, match=r"Timed out after 0\.5 second"),
     ):
-        plays.run_playbooks(cluster, ["work"], sessions=sessions)
+        playbooks.run_playbooks(cluster, ["work"], sessions=sessions)
 
 
 CARELESS = """
@@ -91,10 +91,10 @@ def test_nothing_replaces_the_variables_that_name_files_of_the_controller(
     )
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("all: {hosts: {one: {}}, vars: {ansible_connection: local}}\n")
-    monkeypatch.setattr(plays, "resource", lambda _, name: tmp_path / name)
+    monkeypatch.setattr(playbooks, "resource", lambda _, name: tmp_path / name)
     cluster = cluster_of(inventory)
     with SessionPool() as sessions:
-        assert plays.run_playbooks(cluster, ["work"], sessions=sessions).exit_code == 0
+        assert playbooks.run_playbooks(cluster, ["work"], sessions=sessions).exit_code == 0
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import certificates, tls
+from provision.cluster import certificates, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.grants import SPARE_AUTHORITIES
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
@@ -84,35 +84,35 @@ def test_private_keys_are_not_in_representations() -> None:
 
 
 def test_certificates_are_created_once_and_are_private(cluster: Cluster) -> None:
-    issued = tls.ensure(cluster)
-    assert issued == tls.Issued(True, True, ["lab-node-1", "web-1"])
-    files = tls.TlsFiles.of(cluster.store)
+    issued = docker_tls.ensure(cluster)
+    assert issued == docker_tls.Issued(True, True, ["lab-node-1", "web-1"])
+    files = docker_tls.TlsFiles.of(cluster.store)
     paths = list(files.directory.rglob("*.pem"))
     assert len(paths) == 8 + 1 + 2 * SPARE_AUTHORITIES
     assert all(path.stat().st_mode & 0o077 == 0 for path in paths)
     before = {path: path.read_text() for path in paths}
-    assert tls.ensure(cluster) == tls.Issued(False, False, [])
+    assert docker_tls.ensure(cluster) == docker_tls.Issued(False, False, [])
     assert {path: path.read_text() for path in paths} == before
 
 
 def test_a_changed_address_needs_a_new_certificate(cluster: Cluster) -> None:
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     endpoint = cluster.endpoints["lab-node-1"]
     cluster.endpoints["lab-node-1"] = dataclasses.replace(endpoint, address="10.0.0.7")
     with pytest.raises(UsageError, match=r"is not for 10\.0\.0\.7") as caught:
-        tls.client_files(cluster, "lab-node-1")
+        docker_tls.client_files(cluster, "lab-node-1")
     assert caught.value.hint == "run `provision machine regenerate-certs lab-node-1`"
-    assert tls.ensure(cluster).servers == ["lab-node-1"]
-    assert tls.client_files(cluster, "lab-node-1")
+    assert docker_tls.ensure(cluster).servers == ["lab-node-1"]
+    assert docker_tls.client_files(cluster, "lab-node-1")
 
 
 def test_certificates_are_renewed_before_they_expire(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(certificates, "LEAF_DAYS", int(tls.RENEW_BEFORE) - 1)
-    tls.ensure(cluster)
+    monkeypatch.setattr(certificates, "LEAF_DAYS", int(docker_tls.RENEW_BEFORE) - 1)
+    docker_tls.ensure(cluster)
     monkeypatch.undo()
-    assert tls.ensure(cluster) == tls.Issued(False, True, ["lab-node-1", "web-1"])
+    assert docker_tls.ensure(cluster) == docker_tls.Issued(False, True, ["lab-node-1", "web-1"])
 
 
 def test_expired_certificates_are_reported(
@@ -120,19 +120,21 @@ def test_expired_certificates_are_reported(
 ) -> None:
     monkeypatch.setattr(certificates, "LEAF_DAYS", -3)
     monkeypatch.setattr(certificates, "_CLOCK_SKEW_MARGIN", timedelta(days=9))
-    tls.ensure(cluster)
+    docker_tls.ensure(cluster)
     with pytest.raises(UsageError, match="the client expired 3 days ago"):
-        tls.client_files(cluster, "web-1")
+        docker_tls.client_files(cluster, "web-1")
 
 
 def test_a_new_authority_renews_everything(cluster: Cluster) -> None:
-    tls.ensure(cluster)
-    assert tls.ensure(cluster, renew_client=True) == tls.Issued(True, True, ["lab-node-1", "web-1"])
-    assert tls.ensure(cluster, renew=["web-1"]) == tls.Issued(False, False, ["web-1"])
+    docker_tls.ensure(cluster)
+    assert docker_tls.ensure(cluster, renew_client=True) == docker_tls.Issued(
+        True, True, ["lab-node-1", "web-1"]
+    )
+    assert docker_tls.ensure(cluster, renew=["web-1"]) == docker_tls.Issued(False, False, ["web-1"])
 
 
 def test_certificates_contain_all_names_of_a_machine(cluster: Cluster) -> None:
-    assert tls.server_names(cluster, "web-1") == [
+    assert docker_tls.server_names(cluster, "web-1") == [
         *("web-1", "127.0.0.1", "10.0.0.9", "localhost", "web.example")
     ]
 

@@ -1,14 +1,19 @@
-"""The messages between the controller and Dask workers."""
+"""The messages between the controller and Dask workers, including the SSH keys that they need."""
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import pickle
-from collections.abc import Callable, Mapping, Sequence
+import tempfile
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, fields
+from pathlib import Path
 from typing import Any
 
-from provision.transport.route import Hop
+from provision.errors import ProvisionError
+from provision.transport.route import Hop, route
 from provision.transport.session import Reply, Request
 from provision.transport.target import Become, Target
 
@@ -128,3 +133,50 @@ def as_json(request: Request) -> str:
 
 def from_json(text: str, blob: bytes, on_output: Callable[[str], None] | None) -> Request:
     return Request(**json.loads(text), blob=blob, on_output=on_output)
+
+
+def read_access(target: Target) -> HostAccess:
+    """Read the SSH settings and files that are needed to connect to a host.
+
+    Raises:
+        UsageError: an ssh_config or jump host is invalid.
+    """
+    files: dict[str, bytes] = {}
+    hops = route(target)
+    for path in (path for hop in hops for path in (*hop.key_files, *hop.known_hosts)):
+        try:
+            files[str(path.absolute())] = path.read_bytes()
+        except OSError:
+            continue  # The worker reports missing files.
+    return HostAccess(target, hops, files)
+
+
+@contextmanager
+def with_access_files(access: HostAccess) -> Iterator[list[Hop]]:
+    """Write the hops' files to a private temporary folder, and yield hops that use these copies.
+
+    Error messages show the original paths on the controller.
+    """
+    with tempfile.TemporaryDirectory(prefix="provision-") as root:
+        for name, content in access.files.items():
+            path = Path(root + name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.touch(mode=0o600)
+            path.write_bytes(content)
+        try:
+            yield [_with_copied_files(hop, root) for hop in access.hops]
+        except ProvisionError as error:
+            error.message = error.message.replace(root, "")
+            error.hint = error.hint.replace(root, "") if error.hint else None
+            raise
+
+
+def _with_copied_files(hop: Hop, root: str) -> Hop:
+    """Return a hop that only uses copied files, not the worker's own files or ssh-agent."""
+
+    def copies(paths: tuple[Path, ...]) -> tuple[Path, ...]:
+        return tuple(Path(f"{root}{path.absolute()}") for path in paths)
+
+    return dataclasses.replace(
+        hop, key_files=copies(hop.key_files), known_hosts=copies(hop.known_hosts), use_agent=False
+    )
