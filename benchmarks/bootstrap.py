@@ -5,10 +5,10 @@
 
 All runs start from the plain node image, which is created first and not measured. The first time,
 provision installs Docker and Consul and keeps the result as an image. Afterwards, it starts from
-that image. ansible-playbook installs both on each node. All use the same
-playbooks (install, consul, swarm) one after the other, each on machines of its own.
+that image. ansible-playbook installs both on each node. All runs use the same playbooks (install,
+consul, swarm). They run one after the other, each on its own machines.
 
-Elections take a random time, so the round with the median duration counts.
+Elections take a random time, so the round with the median duration is reported.
 
 Do not compare absolute times of different runs. Quote the ratios.
 """
@@ -44,7 +44,7 @@ PLAYBOOKS = ("install", "consul", "swarm")
 AGAIN = "bootstrap again (nothing to change)"
 FIRST = "provision, first time"
 LIMITS = {FIRST: 30.0, "provision, afterwards": 12.0}
-"""Seconds until the cluster is verified."""
+"""The maximum number of seconds until the cluster is verified."""
 
 
 def ignore_progress(machine: str, line: str) -> None:
@@ -70,7 +70,7 @@ def measure_provision(workspace: Path, nodes: int, release: str) -> dict[str, fl
 
 
 def measure_ansible(workspace: Path, nodes: int, release: str) -> dict[str, float]:
-    """Return the seconds per playbook with pipelining and enough forks."""
+    """Return the seconds per playbook that ansible-playbook takes with pipelining."""
     ansible = peers.peer("ansible-playbook")
     timings = Timings()
     environment = {
@@ -84,11 +84,11 @@ def measure_ansible(workspace: Path, nodes: int, release: str) -> dict[str, floa
         up(workspace, "bench-b", shape, driver="docker", install=False)
         inventory = Cluster.open(workspace, "bench-b").store.inventory
         # community.docker's modules need the Docker SDK on the node. provision's modules do not.
-        extra = ["-e", "docker_python_sdk=true"]
+        extra_vars = ["-e", "docker_python_sdk=true"]
         for name in PLAYBOOKS:
             with timings.phase(name):
                 subprocess.run(
-                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra],
+                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra_vars],
                     env=environment,
                     check=True,
                     stdout=subprocess.DEVNULL,
@@ -96,7 +96,7 @@ def measure_ansible(workspace: Path, nodes: int, release: str) -> dict[str, floa
         with timings.phase(AGAIN):
             for name in PLAYBOOKS[1:]:
                 subprocess.run(
-                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra],
+                    [ansible, "-i", inventory, resource("playbooks", f"{name}.yml"), *extra_vars],
                     env=environment,
                     check=True,
                     stdout=subprocess.DEVNULL,
@@ -121,10 +121,10 @@ def total_figures(phases: Mapping[str, float], cpu: float) -> Measurements:
 
 def longest_phases(phases: Mapping[str, float]) -> str:
     """Return the longest phases, which explain why a goal was missed."""
-    ranked = sorted(
+    ranked_phases = sorted(
         ((duration, name) for name, duration in phases.items() if name != AGAIN), reverse=True
     )
-    return ", ".join(f"{phase} {seconds:.1f} s" for seconds, phase in ranked[:4])
+    return ", ".join(f"{phase} {seconds:.1f} s" for seconds, phase in ranked_phases[:4])
 
 
 def cpu_seconds() -> float:
@@ -152,7 +152,7 @@ def main() -> None:
                 cpu_before = cpu_seconds()
                 seconds = measure_provision(Path(folder), options.nodes, options.release)
                 rounds.append((total_figures(seconds, cpu_seconds() - cpu_before), seconds))
-            rounds.sort(key=lambda measured: measured[0].wall)
+            rounds.sort(key=lambda result: result[0].wall)
             median, phases[name] = rounds[len(rounds) // 2]
             figures[name] = replace(median, rounds=len(rounds))
             show(f"{name} ({rounds[0][0].wall:.1f} to {rounds[-1][0].wall:.1f} s)", phases[name])

@@ -4,8 +4,8 @@
     benchmarks/converged.py [--rounds N] [--nodes N]
 
 The contenders are ansible-core with pipelining, ansible-core with Mitogen, pyinfra and provision.
-The lower limit is ``ssh host true`` on all nodes at once. All use the same nodes and take turns in
-one run.
+The lower bound is ``ssh host true`` on all nodes at once. All contenders use the same nodes and
+take turns in one run.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
         peers.ansible(inventory, PLAYBOOK, forks, mitogen=True),
         peers.ansible(inventory, PLAYBOOK, forks),
     ]
-    slow = {"ansible, pipelining": min(3, rounds), "ansible with Mitogen": min(3, rounds)}
-    figures = interleaved(contenders, rounds, rounds_of=slow)
-    cpu = figures["ansible, pipelining"].cpu / figures["provision"].cpu
-    bare = figures["provision"].wall / figures["ssh host true"].wall
+    fewer_rounds = {"ansible, pipelining": min(3, rounds), "ansible with Mitogen": min(3, rounds)}
+    figures = interleaved(contenders, rounds, rounds_of=fewer_rounds)
+    cpu_ratio = figures["ansible, pipelining"].cpu / figures["provision"].cpu
+    ssh_ratio = figures["provision"].wall / figures["ssh host true"].wall
     save(
         "converged",
         f"52 tasks, nothing to change, {forks} nodes",
@@ -55,8 +55,8 @@ def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
             ),
             Goal("faster than Mitogen", slowdown(figures, "ansible with Mitogen"), 20, True, "x"),
             Goal("faster than pyinfra", slowdown(figures, "pyinfra"), 7, True, "x"),
-            Goal("of bare ssh's time", bare, 2, False, "x"),
-            Goal("less CPU of the controller than ansible-core", cpu, 40, True, "x"),
+            Goal("of bare ssh's time", ssh_ratio, 2, False, "x"),
+            Goal("less CPU of the controller than ansible-core", cpu_ratio, 40, True, "x"),
         ],
     )
 

@@ -3,7 +3,7 @@
 
     benchmarks/files.py [--rounds N] [--megabytes N] [--small N] [--ansible-small N]
 
-Ansible copies a folder file by file. It gets a smaller folder, and its time is scaled up.
+Ansible copies a folder file by file. It therefore gets a smaller folder, and its time is scaled up.
 """
 
 from __future__ import annotations
@@ -64,14 +64,14 @@ def main() -> None:
     parser.add_argument("--ansible-small", type=int, default=100)
     options = parser.parse_args()
     with nodes(3) as bench_nodes, tempfile.TemporaryDirectory() as folder:
-        large = Path(folder) / "large"
-        large.write_bytes(os.urandom(options.megabytes << 20))
+        large_file = Path(folder) / "large"
+        large_file.write_bytes(os.urandom(options.megabytes << 20))
         inventory = bench_nodes.inventory()
-        copy_large = peers.provision(inventory, LARGE, "-e", f"large_file={large}")
+        copy_large = peers.provision(inventory, LARGE, "-e", f"large_file={large_file}")
         figures = interleaved(
             [
                 with_removal(copy_large, "provision", bench_nodes, "/opt/bench-large"),
-                scp(bench_nodes, large),
+                scp(bench_nodes, large_file),
             ],
             options.rounds,
             warm_up=False,
@@ -94,14 +94,14 @@ def main() -> None:
             warm_up=False,
         )
         measure_once(copy_tree)
-        unchanged = interleaved(
+        unchanged_figures = interleaved(
             [with_removal(copy_tree, "provision, unchanged", bench_nodes, None)],
             options.rounds,
             warm_up=False,
         )
         sample = measure_once(with_removal(ansible_copy, "ansible", bench_nodes, "/opt/bench-tree"))
         scale = options.small / options.ansible_small
-        figures["provision, unchanged"] = unchanged["provision, unchanged"]
+        figures["provision, unchanged"] = unchanged_figures["provision, unchanged"]
         figures["ansible (scaled up)"] = Measurements(
             sample.wall * scale, sample.cpu * scale, sample.memory, 1
         )
@@ -113,7 +113,9 @@ def main() -> None:
                 Goal(
                     "faster than ansible", slowdown(figures, "ansible (scaled up)"), 30, True, "x"
                 ),
-                Goal("unchanged tree", unchanged["provision, unchanged"].wall, 1, unit=" s"),
+                Goal(
+                    "unchanged tree", unchanged_figures["provision, unchanged"].wall, 1, unit=" s"
+                ),
             ],
         )
 

@@ -6,7 +6,7 @@
 
 The servers and their agents share this machine with the controller. Therefore the controller's CPU
 time and memory are more meaningful than the elapsed time. sshd is in the package openssh-server.
-Results are written after each count.
+Results are written after each number of hosts.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def servers(count: int) -> Iterator[Path]:
         shutil.copy(folder / "user.pub", folder / "authorized")
         if os.geteuid() == 0:  # sshd needs this folder for privilege separation if it runs as root
             Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)
-        running = []
+        processes = []
         try:
             for number in range(count):
                 config = folder / f"sshd{number}"
@@ -67,15 +67,15 @@ def servers(count: int) -> Iterator[Path]:
                     # have one.
                     f"SetEnv HOME={folder}\n"
                 )
-                running.append(
+                processes.append(
                     subprocess.Popen([program, "-D", "-f", config], stderr=subprocess.DEVNULL)
                 )
             _wait_for_servers(count)
             yield _inventory(folder, count)
         finally:
-            for server in running:
+            for server in processes:
                 server.terminate()
-            for server in running:
+            for server in processes:
                 server.wait(10)
 
 
@@ -157,8 +157,10 @@ def main() -> None:
                 ansible = peers.ansible(inventory, PLAYBOOK, min(count, options.ansible_forks))
                 contenders.append(Contender(name, ansible.argv, ansible.env))
             # Ansible takes minutes, so it runs once. After the first count, it needs no warm-up.
-            cold = {name} if position else set()
-            figures |= interleaved(contenders, options.rounds, rounds_of={name: 1}, cold=cold)
+            skip_warm_up = {name} if position else set()
+            figures |= interleaved(
+                contenders, options.rounds, rounds_of={name: 1}, cold=skip_warm_up
+            )
         report(figures, counts[: position + 1])
 
 

@@ -62,18 +62,18 @@ def main() -> None:
     with nodes(NODES) as bench_nodes:
         measure_once(peers.provision(bench_nodes.inventory(), HERE / "plays" / "prepare.yml"))
         with proxies(bench_nodes, one_way) as ports:
-            far = bench_nodes.inventory("far.yml", ports)
-            near = bench_nodes.inventory()
+            far_inventory = bench_nodes.inventory("far.yml", ports)
+            near_inventory = bench_nodes.inventory()
             contenders = [
-                peers.provision(near, PLAYBOOK),
-                with_name(peers.provision(far, PLAYBOOK), "provision, far"),
-                with_name(peers.provision(near, HELLO), "provision, 1 task"),
-                with_name(peers.provision(far, HELLO), "provision, 1 task, far"),
+                peers.provision(near_inventory, PLAYBOOK),
+                with_name(peers.provision(far_inventory, PLAYBOOK), "provision, far"),
+                with_name(peers.provision(near_inventory, HELLO), "provision, 1 task"),
+                with_name(peers.provision(far_inventory, HELLO), "provision, 1 task, far"),
             ]
             if not options.no_ansible:
                 contenders += [
-                    with_name(peers.ansible(near, PLAYBOOK), "ansible"),
-                    with_name(peers.ansible(far, PLAYBOOK), "ansible, far"),
+                    with_name(peers.ansible(near_inventory, PLAYBOOK), "ansible"),
+                    with_name(peers.ansible(far_inventory, PLAYBOOK), "ansible, far"),
                 ]
             fewer_rounds = {"ansible": 1, "ansible, far": 1}
             figures = interleaved(contenders, options.rounds, rounds_of=fewer_rounds)
@@ -82,8 +82,8 @@ def main() -> None:
     def round_trips(name: str) -> float:
         return (figures[f"{name}, far"].wall - figures[name].wall) / round_trip
 
-    connecting = round_trips("provision, 1 task")
-    more_tasks = round_trips("provision") - connecting
+    connection_trips = round_trips("provision, 1 task")
+    extra_task_trips = round_trips("provision") - connection_trips
     seconds = figures["provision"].wall - figures["provision, 1 task"].wall
     goals = [
         Goal(
@@ -92,11 +92,11 @@ def main() -> None:
             2,
             unit=" ms",
         ),
-        Goal("round trips of one more task", more_tasks / EXTRA_TASKS, 1),
-        Goal(f"round trips that {EXTRA_TASKS} more tasks cost", more_tasks, 15),
+        Goal("round trips of one more task", extra_task_trips / EXTRA_TASKS, 1),
+        Goal(f"round trips that {EXTRA_TASKS} more tasks cost", extra_task_trips, 15),
         Goal(
             "round trips that connecting, facts and one task cost",
-            connecting,
+            connection_trips,
             15,
             note="SSH's own: TCP, versions, key exchange, authentication, channel, command",
         ),

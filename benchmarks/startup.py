@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measure the start of --help and of --syntax-check with the shipped site.yml.
+"""Measure the startup time of --help and of --syntax-check with the shipped site.yml.
 
 benchmarks/startup.py [--rounds N]
 """

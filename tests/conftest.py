@@ -24,7 +24,7 @@ def pytest_unconfigure() -> None:
 
 
 class SharedNodesScheduling(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
-    """Run each file on one worker, and also the folder whose files share their nodes."""
+    """Run each file on one worker. Keep the files in docker_modules together: they share nodes."""
 
     def _split_scope(self, nodeid: str) -> str:
         folder = "tests/integration/docker_modules/"

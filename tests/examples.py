@@ -25,5 +25,5 @@ def register_profiles() -> None:
 
 
 def examples(number: int, **options: Any) -> settings:
-    """Set the number of examples of one test. Other profiles scale it."""
+    """Set the number of examples for one test. The active profile scales this number."""
     return settings(max_examples=max(1, number * settings().max_examples // DEFAULT), **options)

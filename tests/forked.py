@@ -45,7 +45,7 @@ def run(
 
     Parameters:
         env: the complete environment.
-        timeout: seconds.
+        timeout: the time limit in seconds.
         merge_output: write standard error to standard output.
 
     Raises:

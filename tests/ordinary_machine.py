@@ -66,8 +66,8 @@ class Guest:
     """A running VM.
 
     Parameters:
-        folder: holds the SSH key and the console's log.
-        port: the local port that leads to the VM's SSH server.
+        folder: the folder with the SSH key and the console log.
+        port: the local port that is forwarded to the VM's SSH server.
     """
 
     folder: Path
@@ -82,7 +82,7 @@ class Guest:
             "LogLevel": "ERROR",
             "ConnectTimeout": "20",
             "ServerAliveInterval": "60",
-            "ServerAliveCountMax": "30",  # an emulated machine may be silent for long
+            "ServerAliveCountMax": "30",  # an emulated machine can pause for a long time
         }
         settings = [word for key, value in options.items() for word in ("-o", f"{key}={value}")]
         return ["ssh", *settings, "-p", str(self.port), f"{USER}@127.0.0.1", script]
@@ -124,7 +124,7 @@ def as_root(*command: str) -> None:
 
 
 def make_disk(folder: Path, release: str) -> None:
-    """Create a disk image with a Debian root, and copy its kernel next to it."""
+    """Create a disk image with a Debian root file system, and copy its kernel next to it."""
     mirror = host_mirror(release)
     if mirror is None:
         raise click.ClickException("apt's sources on this machine name no Debian mirror")
@@ -202,9 +202,10 @@ def clone(guest: Guest) -> None:
 @click.option("--command", default="make demo", show_default=True, help="What to run in the clone.")
 def main(release: str, memory: int, command: str) -> None:
     """Run `make demo` on a plain Debian machine as an ordinary user with sudo."""
-    if missing := [t for t in ("qemu-system-x86_64", "mmdebstrap") if shutil.which(t) is None]:
+    tools = ("qemu-system-x86_64", "mmdebstrap")
+    if missing_tools := [tool for tool in tools if shutil.which(tool) is None]:
         raise click.ClickException(
-            f"{', '.join(missing)} not found; apt-get install qemu-system-x86 mmdebstrap"
+            f"{', '.join(missing_tools)} not found; apt-get install qemu-system-x86 mmdebstrap"
         )
     with tempfile.TemporaryDirectory(prefix="ordinary-", dir="/var/tmp") as name:
         folder = Path(name)
@@ -215,8 +216,8 @@ def main(release: str, memory: int, command: str) -> None:
             started = time.monotonic()
             guest.run(f"cd provision && {command}")
             duration = clock(time.monotonic() - started)
-            if foreign := guest.run(FOREIGN_FILES):
-                raise click.ClickException(f"this file does not belong to {USER}: {foreign}")
+            if foreign_file := guest.run(FOREIGN_FILES):
+                raise click.ClickException(f"this file does not belong to {USER}: {foreign_file}")
     click.secho(f"`{command}` passed in {duration} on {facts.splitlines()[0]}", fg="green")
 
 

@@ -70,7 +70,12 @@ def _modules() -> Iterator[str]:
     yield from _table(
         ("module", "check mode", "diff", ""),
         (
-            (f"[`{s.fqcn}`](#{_anchor(s.fqcn)})", _yes(s.check_mode), _yes(s.diff), s.summary)
+            (
+                f"[`{s.fqcn}`](#{_anchor(s.fqcn)})",
+                _yes_or_no(s.check_mode),
+                _yes_or_no(s.diff),
+                s.summary,
+            )
             for s in specs
         ),
     )
@@ -110,44 +115,53 @@ def _literal(value: Any) -> str:
 
 def _filters() -> Iterator[str]:
     yield from ("# Filters, tests, lookups", "", _NOTE)
-    for title, known in (("Filters", FILTERS), ("Tests", TESTS), ("Lookups", LOOKUPS)):
-        yield from (f"## {title}", "", _names(known), "")
-        full = [name for name in sorted(known) if _of_collection(name, known)]
-        if full:
-            yield from ("By their full names only:", "", ", ".join(f"`{n}`" for n in full), "")
+    for title, plugins in (("Filters", FILTERS), ("Tests", TESTS), ("Lookups", LOOKUPS)):
+        yield from (f"## {title}", "", _names(plugins), "")
+        full_names = [name for name in sorted(plugins) if _needs_full_name(name, plugins)]
+        if full_names:
+            yield from (
+                "By their full names only:",
+                "",
+                ", ".join(f"`{n}`" for n in full_names),
+                "",
+            )
     yield "Names with a collection, such as `ansible.builtin.combine`, work as well."
 
 
-def _of_collection(name: str, known: Mapping[str, Any]) -> bool:
-    collection, _, short = name.rpartition(".")
-    return collection not in ("", "ansible.builtin") and known.get(short) is not known[name]
+def _needs_full_name(name: str, plugins: Mapping[str, Any]) -> bool:
+    collection, _, short_name = name.rpartition(".")
+    return (
+        collection not in ("", "ansible.builtin") and plugins.get(short_name) is not plugins[name]
+    )
 
 
-def _names(known: Mapping[str, Any]) -> str:
-    return ", ".join(f"`{name}`" for name in sorted(known) if "." not in name)
+def _names(plugins: Mapping[str, Any]) -> str:
+    return ", ".join(f"`{name}`" for name in sorted(plugins) if "." not in name)
 
 
 def _with_differences(page: str) -> str:
     differences = ((case.differs, f"`{case.name}`") for case in all_cases() if case.differs)
-    return _put(
+    return _replace_table(
         page, "differences", ("what differs, and why", "the case that shows it"), differences
     )
 
 
 def _with_settings(page: str) -> str:
     settings = ((f"`{s.key}`", f"`[{s.section}]`", f"`{s.variable}`", s.doc) for s in SETTINGS)
-    return _put(page, "settings", ("setting", "section", "variable", "as"), settings)
+    return _replace_table(page, "settings", ("setting", "section", "variable", "as"), settings)
 
 
 def _with_results(page: str) -> str:
     outcomes = results.read()
     faults = results.rows(outcomes, lambda outcome: outcome.fault)
-    page = _put(page, "faults", ("fault", *results.COLUMNS), faults)
+    page = _replace_table(page, "faults", ("fault", *results.COLUMNS), faults)
     commands = results.rows(outcomes, lambda outcome: outcome.during)
-    return _put(page, "commands", ("command or operation", *results.COLUMNS), commands)
+    return _replace_table(page, "commands", ("command or operation", *results.COLUMNS), commands)
 
 
-def _put(page: str, name: str, head: tuple[str, ...], rows: Iterable[tuple[Any, ...]]) -> str:
+def _replace_table(
+    page: str, name: str, head: tuple[str, ...], rows: Iterable[tuple[Any, ...]]
+) -> str:
     before, begin, rest = page.partition(f"<!-- {name}: begin -->")
     _, end, after = rest.partition(f"<!-- {name}: end -->")
     assert begin and end, "the page has no markers for this table"
@@ -166,5 +180,5 @@ def _anchor(fqcn: str) -> str:
     return fqcn.replace(".", "")
 
 
-def _yes(value: bool) -> str:
+def _yes_or_no(value: bool) -> str:
     return "yes" if value else "no"

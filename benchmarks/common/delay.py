@@ -15,9 +15,9 @@ import threading
 
 
 async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay: float) -> None:
-    """Copy data in one direction until its sender ends it, and delay each block by ``delay`` s.
+    """Copy data in one direction until end of file, and delay each block by ``delay`` seconds.
 
-    The other direction stays open: Consul ends a request this way before it reads the answer.
+    The other direction stays open: Consul half-closes its connection before it reads the response.
     """
     loop = asyncio.get_running_loop()
     queue: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
@@ -45,7 +45,7 @@ async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay
 async def serve(delay: float, targets: list[tuple[str, int]]) -> None:
     for address, port in targets:
 
-        async def connected(
+        async def forward(
             reader: asyncio.StreamReader,
             writer: asyncio.StreamWriter,
             address: str = address,
@@ -60,7 +60,7 @@ async def serve(delay: float, targets: list[tuple[str, int]]) -> None:
                     pump(reader, far_writer, delay), pump(far_reader, writer, delay)
                 )
 
-        server = await asyncio.start_server(connected, "127.0.0.1", 0)
+        server = await asyncio.start_server(forward, "127.0.0.1", 0)
         print(server.sockets[0].getsockname()[1], flush=True)
     await asyncio.Event().wait()
 
@@ -72,5 +72,5 @@ def exit_when_stdin_closes() -> None:
 
 if __name__ == "__main__":
     threading.Thread(target=exit_when_stdin_closes, daemon=True).start()
-    named = [word.rsplit(":", 1) for word in sys.argv[2:]]
-    asyncio.run(serve(float(sys.argv[1]) / 1000, [(host, int(port)) for host, port in named]))
+    targets = [word.rsplit(":", 1) for word in sys.argv[2:]]
+    asyncio.run(serve(float(sys.argv[1]) / 1000, [(host, int(port)) for host, port in targets]))

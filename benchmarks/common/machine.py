@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 def describe() -> str:
-    """Return its cores, memory and distribution, such as ``2 cores, 24 GB, Debian 12``."""
+    """Return the cores, memory and distribution, such as ``2 cores, 24 GB, Debian 12``."""
     kib = next(
         int(line.split()[1])
         for line in Path("/proc/meminfo").read_text().splitlines()

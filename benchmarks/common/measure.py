@@ -1,4 +1,4 @@
-"""Measure commands that take turns, so that other load on the machine affects all of them."""
+"""Measure commands in turns, so that other load on the machine affects all of them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Contender:
     """A command to measure.
 
     Parameters:
-        before: runs before each round and is not measured.
+        before: a function that runs before each round and is not measured.
     """
 
     name: str
@@ -121,7 +121,7 @@ def interleaved(
 
     Parameters:
         warm_up: run each contender once first without measuring it, which fills caches.
-        rounds_of: the number of rounds of slow contenders by name.
+        rounds_of: the number of rounds for each slow contender, by name.
         cold: the names of contenders without a warm-up.
     """
     samples: dict[str, list[Sample]] = {contender.name: [] for contender in contenders}

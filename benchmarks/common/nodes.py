@@ -32,7 +32,7 @@ class Nodes:
         """Write an inventory for Ansible and provision.
 
         Parameters:
-            ports: the local ports of proxies by node, if connections go through proxies.
+            ports: the local port of each node's proxy, if connections go through proxies.
         """
         hosts = {}
         for node, endpoint in self.endpoints.items():

@@ -16,7 +16,7 @@ PROVISION = Path(sys.executable).parent / "provision"
 
 
 def peer(command: str) -> Path:
-    """Return a command of another tool. All tools are installed on first use."""
+    """Return the path of another tool's program. All tools are installed on first use."""
     program = VENV / "bin" / command
     if not program.exists():
         print("installing Ansible, Mitogen and pyinfra from PyPI", file=sys.stderr)
@@ -28,7 +28,7 @@ def peer(command: str) -> Path:
 def ansible(
     inventory: Path, playbook: Path, forks: int = 5, mitogen: bool = False, *options: str
 ) -> Contender:
-    """Return ansible-playbook with pipelining, or with Mitogen's strategy."""
+    """Return a contender that runs ansible-playbook with pipelining or Mitogen's strategy."""
     program = peer("ansible-playbook")
     env = {
         "ANSIBLE_PIPELINING": "1",
@@ -46,7 +46,7 @@ def ansible(
 
 
 def pyinfra(inventory: Path, deploy: Path) -> Contender:
-    """Return pyinfra on all hosts at once, without its confirmation."""
+    """Return a contender that runs pyinfra on all hosts at once, without a confirmation prompt."""
     return Contender("pyinfra", [peer("pyinfra"), "-y", inventory, deploy], cwd=deploy.parent)
 
 
@@ -55,6 +55,6 @@ def provision(inventory: Path, playbook: Path, *options: str) -> Contender:
 
 
 def bare_ssh(ssh_config: Path, hosts: Sequence[str]) -> Contender:
-    """Return ``ssh host true`` on all hosts at once, which is the lower limit."""
+    """Return a contender that runs ``ssh host true`` on all hosts at once, as a lower bound."""
     script = "".join(f"ssh -F {ssh_config} {host} true & " for host in hosts) + "wait"
     return Contender("ssh host true", ["/bin/sh", "-c", script])

@@ -48,7 +48,7 @@ def save(
     """Print the table, and write ``results/NAME.json`` and ``results/NAME.svg``.
 
     Parameters:
-        base: the contender to which the ratios relate.
+        base: the contender that is the baseline for the ratios.
     """
     description = machine.describe()
     print(f"\n{title} ({description})")
@@ -75,5 +75,5 @@ def save(
 
 
 def slowdown(figures: Mapping[str, Measurements], peer: str, base: str = "provision") -> float:
-    """Return how many times as long the other tool took."""
+    """Return the wall time of ``peer`` divided by that of ``base``."""
     return figures[peer].wall / figures[base].wall

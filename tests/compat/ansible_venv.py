@@ -25,9 +25,9 @@ REQUIREMENTS = (
 
 
 def program(name: str) -> Path:
-    """Return a program of Ansible. ``COMPAT_ANSIBLE_VENV`` names an existing environment."""
-    existing = os.environ.get("COMPAT_ANSIBLE_VENV")
-    return (Path(existing) if existing else _install()) / "bin" / name
+    """Return the path of an Ansible program, from ``COMPAT_ANSIBLE_VENV`` if that is set."""
+    existing_venv = os.environ.get("COMPAT_ANSIBLE_VENV")
+    return (Path(existing_venv) if existing_venv else _install()) / "bin" / name
 
 
 @cache
@@ -44,7 +44,7 @@ def _install() -> Path:
     requirements = "\n".join(REQUIREMENTS)
     marker = HERE / ".installed"
     HERE.mkdir(exist_ok=True)
-    # uv locks the file .lock itself, and would wait five minutes for this process.
+    # Do not use .lock here: uv locks that file too, and would wait five minutes for this process.
     with file_lock(HERE / ".installing", lambda holder: None):
         if not marker.exists() or marker.read_text() != requirements:
             venv.create(HERE)

@@ -24,7 +24,7 @@ db1
 ansible_connection=local
 ansible_python_interpreter=/usr/bin/python3
 """
-"""The inventory of a case that has none, as the file ``hosts``."""
+"""The default inventory. It is written to the file ``hosts`` if a case has no inventory."""
 
 NODE_INVENTORY = """\
 [web]
@@ -61,7 +61,7 @@ class Case:
       the same work folder one after the other, which can show idempotence. The default is one run
       without arguments.
     - ``differs``: what provision does differently on purpose, and why, for the documentation. The
-      expected outcome is then not Ansible's, but the ``exit`` codes and messages with ``says``.
+      keys ``exit`` (exit codes) and ``says`` (messages) then define the expected outcome.
     - ``node``: run over SSH as root on a real node. ``work`` is a folder on that node, and is
       compared afterwards. Cases share the node and must undo their changes.
     - ``output``: compare the printed output too, except what ``tool.py`` removes.
@@ -115,7 +115,7 @@ class Case:
 def read(path: Path) -> Case:
     """Read a case from its playbook."""
     keys: dict[str, list[str]] = {key: [] for key in _KEYS}
-    about = []
+    description_lines = []
     for line in path.read_text(encoding="utf-8").splitlines():
         if not line.startswith("#"):
             break
@@ -124,13 +124,13 @@ def read(path: Path) -> Case:
         if colon and key in keys:
             keys[key].append(value.strip())
         else:
-            about.append(text)
+            description_lines.append(text)
     folder = path.with_suffix("")
     files = sorted(file for file in folder.rglob("*") if file.is_file() and file.suffix != ".pyc")
     return Case(
         path=path,
         runs=tuple(tuple(shlex.split(words)) for words in keys["run"] or [""]),
-        about=" ".join(about),
+        about=" ".join(description_lines),
         differs=" ".join(keys["differs"]),
         exits=tuple(int(word) for word in " ".join(keys["exit"]).split()),
         says=tuple(keys["says"]),

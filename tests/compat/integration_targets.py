@@ -114,11 +114,11 @@ def main() -> int:
             for result in pool.map(partial(run, tests, by_ansible=options.ansible), names):
                 print(f"{result.name:40} {result.cause[:200] or 'passed'}", flush=True)
                 results.append(result)
-    passed = [result.name for result in results if not result.cause]
+    passed_names = [result.name for result in results if not result.cause]
     if options.ansible and not options.names:
-        LIST.write_text("\n".join(passed) + "\n")
-    print(f"{len(passed)} of {len(results)} passed; logs: {LOGS}")
-    return 0 if len(passed) == len(results) else 1
+        LIST.write_text("\n".join(passed_names) + "\n")
+    print(f"{len(passed_names)} of {len(results)} passed; logs: {LOGS}")
+    return 0 if len(passed_names) == len(results) else 1
 
 
 def _download(folder: Path) -> Path:
@@ -164,8 +164,8 @@ def run(tests: Path, name: str, by_ansible: bool) -> Result:
             stderr=subprocess.STDOUT,
         )
         try:
-            failed = process.wait(LIMIT) != 0
-            cause = _cause(log) if failed else ""
+            has_failed = process.wait(LIMIT) != 0
+            cause = _cause(log) if has_failed else ""
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()

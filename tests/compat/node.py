@@ -33,9 +33,9 @@ class Node:
         self._ssh(f"umask 022 && mkdir -p {path}")
         try:
             yield
-            packed = self._ssh(f"tar -C {path} -c .")
+            archive = self._ssh(f"tar -C {path} -c .")
             unpack = ["tar", "-C", str(work), "-xp", "--no-same-owner"]
-            subprocess.run(unpack, input=packed, check=True)
+            subprocess.run(unpack, input=archive, check=True)
         finally:
             self._ssh(f"rm -rf {shlex.quote(str(work.parent))}")
 

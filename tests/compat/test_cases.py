@@ -1,7 +1,7 @@
 """Test that `provision play` does the same as ansible-playbook.
 
 The outcome of ansible-playbook is recorded next to each case, so these tests do not need Ansible.
-`make compat` runs it as well, and fails if a recording is outdated. tests/integration/compat runs
+`make compat` also runs Ansible, and fails if a recording is outdated. tests/integration/compat runs
 the cases that need a real node.
 """
 

@@ -25,7 +25,7 @@ from tests.compat.node import Node
 PROVISION = Path(sys.executable).with_name("provision")
 LIMIT = 600.0
 _RECAP = re.compile(r"^(?P<host>\S+)\s+: (?P<counts>ok=.*)$", re.MULTILINE)
-_VARYING = (
+_VARYING_OUTPUT = (
     re.compile(r"^\[ERROR\].*?(?=^(?:fatal|failed):)", re.MULTILINE | re.DOTALL),
     re.compile(r'"(?:delta|start|end)": "[^"]*", '),
     re.compile(r'(?<="censored": ")[^"]*'),
@@ -33,7 +33,7 @@ _VARYING = (
     re.compile(r"^Origin: .*\n", re.MULTILINE),
     re.compile(r"^\.\.\.rescuing\n", re.MULTILINE),
 )
-_UNWANTED = ("ANSIBLE_", "PROVISION_", "PYTEST_", "COVERAGE_")
+_EXCLUDED_PREFIXES = ("ANSIBLE_", "PROVISION_", "PYTEST_", "COVERAGE_")
 
 Completed = subprocess.CompletedProcess[str]
 Tool = Callable[[list[str], Path, dict[str, str]], Completed]
@@ -99,8 +99,15 @@ def _run(
     if inventory is None:
         inventory = "hosts"
         (project / inventory).write_text(node.inventory if node else INVENTORY)
-    inherited = {key: text for key, text in os.environ.items() if not key.startswith(_UNWANTED)}
-    environment = {**inherited, "LC_ALL": "C.UTF-8", "COMPAT": "from the environment", **variables}
+    inherited_env = {
+        key: text for key, text in os.environ.items() if not key.startswith(_EXCLUDED_PREFIXES)
+    }
+    environment = {
+        **inherited_env,
+        "LC_ALL": "C.UTF-8",
+        "COMPAT": "from the environment",
+        **variables,
+    }
     output, runs = "", []
     with (
         _server(project) if case.server else nullcontext(0) as port,
@@ -132,13 +139,13 @@ def _comparable_output(output: str, scratch: Path) -> list[str]:
     """
     _, heading, rest = output.partition("\nPLAY")
     text, recap, _ = f"{heading}{rest}".replace(str(scratch), "SCRATCH").partition("\nPLAY RECAP")
-    for pattern in _VARYING:
+    for pattern in _VARYING_OUTPUT:
         text = pattern.sub("", text)
     return (text + recap).split("\n")
 
 
 def _recap_counts(output: str) -> dict[str, dict[str, int]]:
-    """Return the counts of each host that are not zero."""
+    """Return each host's nonzero counts from the recap."""
     _, _, recap = output.rpartition("PLAY RECAP")
     counts_by_host = {}
     for line in _RECAP.finditer(recap):

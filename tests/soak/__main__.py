@@ -127,7 +127,7 @@ def main(
 def _kill_through_lives(
     seed: int, lives: int, name: str, folder: Path | None, results: Path
 ) -> None:
-    """Kill every command of several small clusters, one cluster after the other."""
+    """Create, change and remove several small clusters in turn, and kill every command."""
     failures = []
     for number in range(seed, seed + lives):
         work_folder = (folder or Path(tempfile.mkdtemp(prefix="provision-soak-"))) / str(number)

@@ -51,7 +51,7 @@ class Running:
 
 @dataclass(frozen=True, slots=True)
 class SoakCluster:
-    """A cluster in a folder of its own.
+    """A cluster in its own folder.
 
     Parameters:
         log: the file to which the output of all commands is written.
@@ -76,7 +76,7 @@ class SoakCluster:
 
     @contextmanager
     def view(self) -> Iterator[ClusterView]:
-        """Connect to the nodes as checks do."""
+        """Connect to the nodes in the same way as the checks of `provision verify`."""
         with SessionPool() as sessions:
             yield self.open().view(sessions)
 
@@ -99,17 +99,17 @@ class SoakCluster:
         """
         while self.kills:
             kill = self.kills.pop(0)
-            if not self._is_killed(arguments, kill):
+            if not self._start_and_kill(arguments, kill):
                 self.kills.clear()
                 return ""
             self.killed.append(kill)
         began = time.monotonic()
-        printed = self.execute([*self.command, *arguments])
+        output = self.execute([*self.command, *arguments])
         self.durations[" ".join(arguments)] = time.monotonic() - began
-        return printed
+        return output
 
     def start(self, *arguments: str) -> Running:
-        """Start a ``provision`` command in a process group of its own, as a terminal does."""
+        """Start a ``provision`` command in its own process group, as a terminal does."""
         output = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115 - `finish` closes it
         process = subprocess.Popen(
             [*self.command, *arguments],
@@ -127,10 +127,10 @@ class SoakCluster:
         """Wait for a started command, and return its exit code and its output."""
         code = running.process.wait(COMMAND_TIMEOUT)
         running.output.seek(0)
-        printed = running.output.read()
+        output = running.output.read()
         running.output.close()
-        self._write_log([*self.command, *running.arguments], printed, running.began, code, note)
-        return code, printed
+        self._write_log([*self.command, *running.arguments], output, running.began, code, note)
+        return code, output
 
     def on(self, number: int | None, command: str) -> str:
         """Run a shell command on a node as root and return its output.
@@ -156,9 +156,9 @@ class SoakCluster:
         began = time.monotonic()
         if arguments[: len(self.command)] == self.command:
             words = ("--cluster", self.name, *arguments[len(self.command) :])
-            completed = provision(*words, folder=self.folder, expect=None, timeout=COMMAND_TIMEOUT)
+            result = provision(*words, folder=self.folder, expect=None, timeout=COMMAND_TIMEOUT)
         else:
-            completed = subprocess.run(
+            result = subprocess.run(
                 arguments,
                 cwd=self.folder,
                 capture_output=True,
@@ -167,14 +167,14 @@ class SoakCluster:
                 stdin=subprocess.DEVNULL,
                 env=dict(os.environ, NO_COLOR="1"),
             )
-        printed = completed.stdout + completed.stderr
-        self._write_log(arguments, printed, began, completed.returncode)
-        if check and completed.returncode:
+        output = result.stdout + result.stderr
+        self._write_log(arguments, output, began, result.returncode)
+        if check and result.returncode:
             command = " ".join(arguments[2:])
-            raise SoakFailure(f"{command}: exit code {completed.returncode}\n{_end(printed)}")
-        return completed.stdout
+            raise SoakFailure(f"{command}: exit code {result.returncode}\n{_last_lines(output)}")
+        return result.stdout
 
-    def _is_killed(self, arguments: Sequence[str], kill: Kill) -> bool:
+    def _start_and_kill(self, arguments: Sequence[str], kill: Kill) -> bool:
         """Start a command and send a signal; return whether the command was still running.
 
         Raises:
@@ -197,23 +197,25 @@ class SoakCluster:
             except subprocess.TimeoutExpired:
                 process.kill()
                 raise SoakFailure(f"{' '.join(arguments)} ignores {kill.signal}") from None
-            ended = time.monotonic() - began
-            self.finish(running, f"{kill.signal} after {seconds:.1f} s, ended after {ended:.1f} s")
+            seconds_to_exit = time.monotonic() - began
+            self.finish(
+                running, f"{kill.signal} after {seconds:.1f} s, ended after {seconds_to_exit:.1f} s"
+            )
             return True
-        code, printed = self.finish(running)
+        code, output = self.finish(running)
         if code:
-            raise SoakFailure(f"{' '.join(arguments)}: exit code {code}\n{_end(printed)}")
+            raise SoakFailure(f"{' '.join(arguments)}: exit code {code}\n{_last_lines(output)}")
         self.durations[" ".join(arguments)] = time.monotonic() - running.began
         return False
 
     def _write_log(
-        self, arguments: Sequence[str], printed: str, began: float, code: int, note: str = ""
+        self, arguments: Sequence[str], output: str, began: float, code: int, note: str = ""
     ) -> None:
         seconds = time.monotonic() - began
         with self.log.open("a") as log:
-            log.write(f"\n$ {' '.join(arguments[2:])}\n{printed}")
+            log.write(f"\n$ {' '.join(arguments[2:])}\n{output}")
             log.write(f"({seconds:.1f} s, exit code {code}{', ' if note else ''}{note})\n")
 
 
-def _end(printed: str) -> str:
-    return "\n".join(printed.strip().splitlines()[-15:])
+def _last_lines(output: str) -> str:
+    return "\n".join(output.strip().splitlines()[-15:])

@@ -1,4 +1,4 @@
-"""Cause faults of machines, networks, disks and the controller on a cluster of container nodes.
+"""Cause machine, network, disk and controller faults on a cluster of container nodes.
 
 Each function causes one fault and returns when the fault is over. Afterwards, the commands that
 `provision status` suggests repair the cluster.
@@ -32,7 +32,7 @@ class Fault:
         cause: the function that causes the fault on the node with the given number. Faults of the
             whole cluster ignore the number.
         heals: whether the cluster recovers by itself.
-        managers: whether the node has to be a manager.
+        managers: whether the node must be a manager.
     """
 
     cause: Callable[[SoakCluster, int], object]
@@ -44,7 +44,7 @@ PAUSE = 60
 """Seconds that a node is paused."""
 
 OUTAGE = 30
-"""Seconds that a fault of the network or of a disk lasts."""
+"""Seconds that a network or disk fault lasts."""
 
 
 def power_cut_of_all_machines(soak: SoakCluster, node: int) -> None:
@@ -91,7 +91,7 @@ def lost_packets(soak: SoakCluster, node: int) -> None:
 def delayed_packets(soak: SoakCluster, node: int) -> None:
     """Delay connections to a node by 200 ms in each direction while `bootstrap` runs."""
     address = next(n.address for n in soak.open().nodes if n.name == soak.machine(node))
-    ports = (22, 2377, 8300)  # SSH, Swarm, Consul, which does not listen on 127.0.0.1
+    ports = (22, 2377, 8300)  # SSH, Swarm and Consul; Consul does not listen on 127.0.0.1
     proxy = delay.__file__
     code = Path(proxy).read_text(encoding="utf-8").replace('"127.0.0.1", 0', '"0.0.0.0", 0')
     command = ["docker", "exec", "-i", soak.machine(node), "python3", "-c", code, "200"]
@@ -119,7 +119,7 @@ def cut_ssh_during_a_command(soak: SoakCluster, node: int) -> None:
 
 
 def restarted_sshd_during_a_command(soak: SoakCluster, node: int) -> None:
-    _disturb(soak, ("bootstrap",), lambda: _inside(soak, node, "systemctl restart ssh"))
+    _disturb(soak, ("bootstrap",), lambda: _run_on_node(soak, node, "systemctl restart ssh"))
 
 
 def cut_ssh_during_a_copy(soak: SoakCluster, node: int) -> None:
@@ -128,13 +128,13 @@ def cut_ssh_during_a_copy(soak: SoakCluster, node: int) -> None:
     if not source.exists():
         source.write_bytes(os.urandom(1 << 20) * 200)
     play = _playbook(soak, node, [{"copy": {"src": str(source), "dest": "/root/large/file"}}])
-    _inside(soak, node, "rm -rf /root/large; mkdir /root/large")
+    _run_on_node(soak, node, "rm -rf /root/large; mkdir /root/large")
     running = soak.start("play", str(play))
     time.sleep(soak.durations.get(f"play {play}", 6.0) / 2)
     _cut_ssh(soak, node)
     soak.finish(running)
     soak.run("play", str(play))
-    content = _inside(
+    content = _run_on_node(
         soak, node, "ls -A /root/large; stat -c %s /root/large/file; rm -r /root/large"
     )
     if content.split() != ["file", str(source.stat().st_size)]:
@@ -143,7 +143,7 @@ def cut_ssh_during_a_copy(soak: SoakCluster, node: int) -> None:
 
 def full_disk_of_consul(soak: SoakCluster, node: int) -> None:
     """Fill the file system that contains the data of a node's Consul."""
-    _inside(
+    _run_on_node(
         soak,
         node,
         f"""
@@ -170,7 +170,7 @@ def full_disk_of_consul(soak: SoakCluster, node: int) -> None:
 
 
 def full_disk_of_the_controller(soak: SoakCluster, node: int) -> None:
-    """Run `up` without free space for the cluster's state, then `up` and `bootstrap` with space."""
+    """Run `up` while the state's disk is full, then free space and run `up` and `bootstrap`."""
     state = soak.open().store.directory
     script = f"""
         set -e
@@ -190,8 +190,8 @@ def full_disk_of_the_controller(soak: SoakCluster, node: int) -> None:
 
 
 def read_only_configuration(soak: SoakCluster, node: int) -> None:
-    """Run `bootstrap` while the /etc that it has to change is read-only. It has to fail."""
-    _inside(
+    """Make a node's /etc read-only, and check that `bootstrap` fails to change it."""
+    _run_on_node(
         soak,
         node,
         "echo '# changed' >>/etc/consul.d/consul.hcl; "
@@ -201,12 +201,12 @@ def read_only_configuration(soak: SoakCluster, node: int) -> None:
         if soak.finish(soak.start("bootstrap"))[0] == 0:
             raise SoakFailure("bootstrap succeeds although it cannot write the configuration")
     finally:
-        _inside(soak, node, "umount /etc")
+        _run_on_node(soak, node, "umount /etc")
 
 
 def missing_name_server(soak: SoakCluster, node: int) -> None:
     """Run `up` and `bootstrap` while a node cannot resolve names."""
-    _inside(
+    _run_on_node(
         soak,
         node,
         "cp /etc/resolv.conf /root/resolv.conf; echo nameserver 192.0.2.1 >/etc/resolv.conf",
@@ -215,19 +215,19 @@ def missing_name_server(soak: SoakCluster, node: int) -> None:
         soak.run("up")
         soak.run("bootstrap")
     finally:
-        _inside(soak, node, "cat /root/resolv.conf >/etc/resolv.conf; rm /root/resolv.conf")
+        _run_on_node(soak, node, "cat /root/resolv.conf >/etc/resolv.conf; rm /root/resolv.conf")
 
 
 def held_apt_lock(soak: SoakCluster, node: int) -> None:
     """Install a package while another process holds dpkg's locks for 20 seconds."""
     hold = "import fcntl,time; f=open('/var/lib/dpkg/lock-frontend','w'); fcntl.lockf(f,2); "
-    _inside(soak, node, f'python3 -c "{hold}time.sleep(20)" >/dev/null 2>&1 &')
+    _run_on_node(soak, node, f'python3 -c "{hold}time.sleep(20)" >/dev/null 2>&1 &')
     _install_package(soak, node)
 
 
 def interrupted_dpkg(soak: SoakCluster, node: int) -> None:
     """Kill dpkg while it configures a package, then install another one."""
-    _inside(
+    _run_on_node(
         soak,
         node,
         r"""
@@ -246,12 +246,12 @@ def interrupted_dpkg(soak: SoakCluster, node: int) -> None:
         """,
     )
     _install_package(soak, node)
-    _inside(soak, node, "dpkg --purge soak-slow; rm /root/soak-quick")
+    _run_on_node(soak, node, "dpkg --purge soak-slow; rm /root/soak-quick")
 
 
 def failing_mirror(soak: SoakCluster, node: int) -> None:
     """Install a package from a mirror that answers only after a while."""
-    _inside(
+    _run_on_node(
         soak,
         node,
         r"""
@@ -272,9 +272,9 @@ def failing_mirror(soak: SoakCluster, node: int) -> None:
     play = _playbook(soak, node, [{"apt": package}, {"apt": {**package, "state": "absent"}}])
     serve = "cd /root/mirror; python3 -m http.server 8099 >/dev/null 2>&1 & echo $! >/root/server"
     try:
-        _disturb(soak, ("play", str(play)), lambda: _inside(soak, node, serve))
+        _disturb(soak, ("play", str(play)), lambda: _run_on_node(soak, node, serve))
     finally:
-        _inside(
+        _run_on_node(
             soak,
             node,
             "kill $(cat /root/server); rm -r /root/mirror /root/server /etc/apt/sources.list; "
@@ -283,9 +283,9 @@ def failing_mirror(soak: SoakCluster, node: int) -> None:
 
 
 def one_silent_host_of_twenty(soak: SoakCluster, node: int) -> None:
-    """Run a playbook on twenty hosts of which one does not answer. The others have to complete.
+    """Run a playbook on twenty hosts, one of which does not answer. The others must complete.
 
-    All of them are the same node. The last one uses a separate SSH server on another port.
+    All hosts are the same node. The last host uses a separate SSH server on another port.
     """
     endpoint = soak.open().endpoints[soak.machine(node)]
     hosts = {
@@ -306,22 +306,22 @@ def one_silent_host_of_twenty(soak: SoakCluster, node: int) -> None:
     play.write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
     arguments = ("play", "-i", str(inventory), str(play))
     rule = "INPUT -p tcp --dport 2299 -j DROP"
-    _inside(soak, node, f"iptables -w -I {rule}")
+    _run_on_node(soak, node, f"iptables -w -I {rule}")
     try:
-        code, printed = soak.finish(soak.start(*arguments))
+        code, output = soak.finish(soak.start(*arguments))
     finally:
-        _inside(soak, node, f"iptables -w -D {rule}")
-    if code != 4 or printed.count("ok=1 ") != 19:
-        raise SoakFailure(f"with one silent host, the play ends with exit code {code}\n{printed}")
-    _inside(soak, node, "/usr/sbin/sshd -p 2299 -o PidFile=/root/sshd")
+        _run_on_node(soak, node, f"iptables -w -D {rule}")
+    if code != 4 or output.count("ok=1 ") != 19:
+        raise SoakFailure(f"with one silent host, the play ends with exit code {code}\n{output}")
+    _run_on_node(soak, node, "/usr/sbin/sshd -p 2299 -o PidFile=/root/sshd")
     try:
         soak.run(*arguments)
     finally:
-        _inside(soak, node, "kill $(cat /root/sshd)")
+        _run_on_node(soak, node, "kill $(cat /root/sshd)")
 
 
 def two_commands_at_once(soak: SoakCluster, node: int) -> None:
-    """Run `bootstrap` twice at the same time. One has to succeed, and the other has to refuse."""
+    """Run `bootstrap` twice at the same time. One run must succeed and the other be refused."""
     commands = [soak.start("bootstrap"), soak.start("bootstrap")]
     codes = [soak.finish(running)[0] for running in commands]
     if sorted(codes) != [0, 2]:
@@ -340,8 +340,8 @@ def damaged_state(soak: SoakCluster, node: int) -> None:
     up = _up_command(soak)
     file = soak.open().store.state_file
     file.write_bytes(file.read_bytes()[:700])
-    code, printed = soak.finish(soak.start("up"))
-    if not code or "remove this file" not in printed:
+    code, output = soak.finish(soak.start("up"))
+    if not code or "remove this file" not in output:
         raise SoakFailure("the error for a damaged state does not say what to do")
     file.unlink()
     soak.run(*up)
@@ -362,28 +362,28 @@ def state_of_an_older_version(soak: SoakCluster, node: int) -> None:
 
 
 def hanging_module(soak: SoakCluster, node: int) -> None:
-    _bad_module(soak, node, "hang", "import time\ntime.sleep(3600)\n", timeout=OUTAGE)
+    _run_failing_module(soak, node, "hang", "import time\ntime.sleep(3600)\n", timeout=OUTAGE)
 
 
 def crashing_module(soak: SoakCluster, node: int) -> None:
     """Run a module whose interpreter crashes with a segmentation fault."""
-    _bad_module(soak, node, "crash", "import ctypes\nctypes.string_at(0)\n")
+    _run_failing_module(soak, node, "crash", "import ctypes\nctypes.string_at(0)\n")
 
 
 def flooding_module(soak: SoakCluster, node: int) -> None:
     """Run a module that prints 500 MB."""
     code = "import sys\nfor _ in range(500):\n    sys.stdout.write('x' * 1000000)\n"
-    _bad_module(soak, node, "flood", code)
+    _run_failing_module(soak, node, "flood", code)
 
 
 def binary_module(soak: SoakCluster, node: int) -> None:
     """Run a module that prints random bytes."""
     code = "import os, sys\nsys.stdout.buffer.write(os.urandom(1000000))\n"
-    _bad_module(soak, node, "binary", code)
+    _run_failing_module(soak, node, "binary", code)
 
 
 def failed_join(soak: SoakCluster, node: int) -> None:
-    """Let a node leave the swarm and join it again, but block the managers' connections to it.
+    """Make a node leave the swarm and rejoin, but block the managers' connections to it.
 
     The node then has an ID and the state "error", and the swarm lists it as down.
     """
@@ -393,9 +393,9 @@ def failed_join(soak: SoakCluster, node: int) -> None:
         for candidate in cluster.nodes
         if candidate.swarm == "manager" and candidate.name != soak.machine(node)
     )
-    _inside(soak, node, "docker swarm leave --force")
+    _run_on_node(soak, node, "docker swarm leave --force")
     token = soak.on(int(manager.name.rpartition("-")[2]), "docker swarm join-token -q manager")
-    _inside(
+    _run_on_node(
         soak,
         node,
         f"""
@@ -414,7 +414,7 @@ def failed_join(soak: SoakCluster, node: int) -> None:
 
 def _damage(script: str) -> Callable[[SoakCluster, int], object]:
     """Return a function that causes a fault by running a shell script on the node."""
-    return lambda soak, node: _inside(soak, node, script, check=False)
+    return lambda soak, node: _run_on_node(soak, node, script, check=False)
 
 
 DAMAGED_RAFT = """
@@ -483,7 +483,9 @@ def _up_command(soak: SoakCluster) -> list[str]:
     return ["up", *(word for name, value in options.items() for word in (f"--{name}", str(value)))]
 
 
-def _bad_module(soak: SoakCluster, node: int, name: str, code: str, timeout: int = 20) -> None:
+def _run_failing_module(
+    soak: SoakCluster, node: int, name: str, code: str, timeout: int = 20
+) -> None:
     """Run a module that fails. Its task has to fail, and the next task has to succeed."""
     library = soak.folder / "library"
     library.mkdir(exist_ok=True)
@@ -532,21 +534,21 @@ def _disturb(soak: SoakCluster, arguments: tuple[str, ...], disturb: Callable[[]
 
 def _cut_ssh(soak: SoakCluster, node: int) -> None:
     """Kill the processes that serve SSH connections of root, if there are any."""
-    _inside(soak, node, "pkill -KILL -f '[s]shd(-session)?: root'", check=False)
+    _run_on_node(soak, node, "pkill -KILL -f '[s]shd(-session)?: root'", check=False)
 
 
 def _with_rules(
     soak: SoakCluster, node: int, *rules: str, meanwhile: Callable[[], object] | None = None
 ) -> None:
     """Add rules to a node's packet filter for some time, or while a function runs."""
-    _inside(soak, node, "; ".join(f"iptables -w -I {rule}" for rule in rules))
+    _run_on_node(soak, node, "; ".join(f"iptables -w -I {rule}" for rule in rules))
     try:
         (meanwhile or (lambda: time.sleep(OUTAGE)))()
     finally:
-        _inside(soak, node, "; ".join(f"iptables -w -D {rule}" for rule in rules))
+        _run_on_node(soak, node, "; ".join(f"iptables -w -D {rule}" for rule in rules))
 
 
-def _inside(soak: SoakCluster, node: int, script: str, *, check: bool = True) -> str:
+def _run_on_node(soak: SoakCluster, node: int, script: str, *, check: bool = True) -> str:
     """Run a shell script on a node without using SSH."""
     script = textwrap.dedent(script)
     return _docker("exec", soak.machine(node), "sh", "-c", script, check=check)

@@ -14,10 +14,10 @@ from tests.soak.model import SIGNALS, Kill
 from tests.soak.results import Outcome
 
 MOST_KILLS = 8
-"""The maximum number of kills before a command may complete."""
+"""The maximum number of kills before a command is allowed to complete."""
 
 KEPT = "kept"
-"""A key in Consul and a config in the swarm that must exist until the cluster is removed."""
+"""The name of a Consul key and a swarm config that must exist until the cluster is removed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,12 +48,12 @@ def kill_through_a_life(cluster: SoakCluster, seed: int, report: Callable[[Outco
         report: the function that receives the outcome of each kill.
 
     Raises:
-        SoakFailure: a command does not complete after kills, data was lost, or something remains.
+        SoakFailure: a command does not complete after kills, data was lost, or resources remain.
     """
-    dice = random.Random(seed)
+    rng = random.Random(seed)
 
     def complete(step: Step, check: Callable[[], Iterable[str]] = tuple) -> None:
-        _complete(cluster, step, check, dice, seed, report)
+        _complete(cluster, step, check, rng, seed, report)
 
     complete(UP)
     complete(BOOTSTRAP)
@@ -70,21 +70,21 @@ def _complete(
     cluster: SoakCluster,
     step: Step,
     check: Callable[[], Iterable[str]],
-    dice: random.Random,
+    rng: random.Random,
     seed: int,
     report: Callable[[Outcome], None],
 ) -> None:
     """Kill a command several times, then let it complete.
 
     Parameters:
-        check: the function that returns what is missing, or what remains, afterwards.
+        check: the function that lists lost data or leftover resources afterwards.
     """
     cluster.kills.extend(
-        Kill(dice.choice(SIGNALS), dice.random()) for _ in range(dice.randint(1, MOST_KILLS))
+        Kill(rng.choice(SIGNALS), rng.random()) for _ in range(rng.randint(1, MOST_KILLS))
     )
     cluster.killed.clear()
     began = time.monotonic()
-    missing: list[str] = []
+    findings: list[str] = []
     problem = None
     try:
         cluster.run(*step.arguments)
@@ -94,7 +94,7 @@ def _complete(
             problem = failure
     seconds = cluster.durations.get(" ".join(step.arguments), time.monotonic() - began)
     if problem is None:
-        missing += check()
+        findings += check()
     for kill in cluster.killed:
         report(
             Outcome(
@@ -103,14 +103,14 @@ def _complete(
                 repair="the same command",
                 recovered=problem is None,
                 seconds=round(seconds, 1),
-                lost=len(missing),
+                lost=len(findings),
                 seed=seed,
             )
         )
     if problem:
         raise problem
-    if missing:
-        raise SoakFailure(f"after `{' '.join(step.arguments)}` was killed: {', '.join(missing)}")
+    if findings:
+        raise SoakFailure(f"after `{' '.join(step.arguments)}` was killed: {', '.join(findings)}")
 
 
 def lost(cluster: SoakCluster) -> Iterator[str]:
@@ -122,7 +122,7 @@ def lost(cluster: SoakCluster) -> Iterator[str]:
 
 
 def leftovers(cluster: SoakCluster) -> Iterator[str]:
-    """Yield what remains of a removed cluster on this machine."""
+    """Yield the resources that a removed cluster has left on this machine."""
     for kind in ("container", "volume", "network"):
         command = ["docker", kind, "ls", "--quiet", "--filter", f"label={CLUSTER}={cluster.name}"]
         if kind == "container":

@@ -16,7 +16,7 @@ MOST_REPLICAS = 4
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The size that the machine allows.
+    """The limits on the cluster's size.
 
     Parameters:
         least, most: the minimum and the maximum number of nodes.
@@ -33,7 +33,7 @@ class Service:
     """The declared state of a service.
 
     Parameters:
-        version: a value in the service's environment. Another version starts new tasks.
+        version: a value in the service's environment. Changing it starts new tasks.
     """
 
     name: str
@@ -112,8 +112,8 @@ class Kind:
 
     Parameters:
         weight: how often it is chosen, relative to other kinds.
-        choices: returns the operations of this kind that are possible in a state.
-        after: returns the state after an operation.
+        choices: a function that returns the possible operations of this kind in a state.
+        after: a function that returns the state after an operation.
         killable: whether it is a single command that completes if it is killed and repeated.
     """
 
@@ -130,12 +130,12 @@ def _grow(state: State) -> list[Operation]:
 
 
 def _shrink(state: State) -> list[Operation]:
-    """Remove the last node if two other active nodes can run its tasks."""
-    last = state.nodes
-    others = [node for node in state.active if node != last]
-    if last <= max(state.limits.least, state.limits.managers) or len(others) < 2:
+    """Offer to remove the last node if two other active nodes can run its tasks."""
+    last_node = state.nodes
+    other_nodes = [node for node in state.active if node != last_node]
+    if last_node <= max(state.limits.least, state.limits.managers) or len(other_nodes) < 2:
         return []
-    return [Operation("shrink", count=last - 1)]
+    return [Operation("shrink", count=last_node - 1)]
 
 
 def _after_resize(state: State, operation: Operation) -> State:
@@ -145,17 +145,17 @@ def _after_resize(state: State, operation: Operation) -> State:
 
 
 def _drain(state: State) -> list[Operation]:
-    """Drain a node if at least two active nodes remain, so that one of them can fail."""
+    """Offer to drain a node if at least two active nodes remain, so that one of them can fail."""
     if len(state.active) <= 2:
         return []
     return [Operation("drain", node) for node in state.active]
 
 
 def _deploy(state: State) -> list[Operation]:
-    absent = [name for name in SERVICES if state.service(name) is None]
+    undeployed_names = [name for name in SERVICES if state.service(name) is None]
     return [
         Operation("deploy", subject=name, count=count)
-        for name in absent
+        for name in undeployed_names
         for count in range(1, MOST_REPLICAS)
     ]
 

@@ -23,7 +23,7 @@ GRACE = 60.0
 """Seconds that a cluster gets to recover by itself before suggested commands run."""
 
 MOST_COMMANDS = 3
-"""The number of suggested commands after which the cluster has to be healthy."""
+"""The maximum number of suggested commands that a recovery may need."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +52,8 @@ def operate(soak: SoakCluster, operation: Operation, state: State) -> Recovery:
         soak.kills.append(operation.kill)
     _OPERATIONS[operation.kind](soak, operation, state)
     began = time.monotonic()
-    fault = operation.kind == "fault"
-    commands = recover(soak, heals=FAULTS[operation.subject].heals) if fault else []
+    is_fault = operation.kind == "fault"
+    commands = recover(soak, heals=FAULTS[operation.subject].heals) if is_fault else []
     settle(soak, state)
     return Recovery(commands, round(time.monotonic() - began, 1))
 
@@ -88,7 +88,7 @@ def settle(soak: SoakCluster, state: State) -> None:
     """Wait until Consul, the swarm and all services have the declared state.
 
     Raises:
-        SoakFailure: they did not reach it in time.
+        SoakFailure: they did not reach that state in time.
     """
     deadline = time.monotonic() + SETTLE
     while findings := _findings(soak, state):
@@ -102,10 +102,12 @@ def _findings(soak: SoakCluster, state: State) -> list[Finding]:
     with soak.view() as view:
         if len(view.nodes) != state.nodes:
             return [Finding(CLUSTER, f"has {len(view.nodes)} nodes instead of {state.nodes}")]
-        working = [soak.machine(number) for number in state.active]
-        if [node.name for node in view.working] != working:
+        working_names = [soak.machine(number) for number in state.active]
+        if [node.name for node in view.working] != working_names:
             names = ", ".join(node.name for node in view.working)
-            return [Finding(CLUSTER, f"runs tasks on {names} instead of {', '.join(working)}")]
+            return [
+                Finding(CLUSTER, f"runs tasks on {names} instead of {', '.join(working_names)}")
+            ]
         # These checks fail first and recover last. The other checks run at the end of the test.
         checks = (
             *(consul.leader, consul.autopilot, consul.peers, consul.members),
@@ -126,9 +128,9 @@ def _services(view: ClusterView, state: State) -> Iterator[Finding]:
         if environment != [f"VERSION={service.version}"]:
             problem = f"does not have version {service.version}"
             yield Finding(service.name, problem, ", ".join(environment))
-        running = workload.running(view, manager).total()
-        if running != service.replicas:
-            yield Finding(service.name, f"runs {running} of {service.replicas} replicas")
+        running_count = workload.running(view, manager).total()
+        if running_count != service.replicas:
+            yield Finding(service.name, f"runs {running_count} of {service.replicas} replicas")
         for node in view.nodes:
             if node not in view.working and workload.containers(view, node):
                 yield Finding(node.name, f"is drained, but runs a task of {service.name}")

@@ -25,11 +25,11 @@ def plan(
     Raises:
         ValueError: no operation of these kinds is possible.
     """
-    dice = random.Random(seed)
+    rng = random.Random(seed)
     state = start
     operations: list[Operation] = []
     for _ in range(count):
-        operation = _choose(dice, state, kinds, operations)
+        operation = _choose(rng, state, kinds, operations)
         operations.append(operation)
         state = state_after(state, operation)
     return operations
@@ -42,7 +42,7 @@ def closing(state: State) -> Iterator[Operation]:
 
 
 def _choose(
-    dice: random.Random, state: State, kinds: Collection[str], previous: Sequence[Operation]
+    rng: random.Random, state: State, kinds: Collection[str], previous: Sequence[Operation]
 ) -> Operation:
     choices_by_kind = {
         name: list(choices)
@@ -52,14 +52,16 @@ def _choose(
     if not choices_by_kind:
         raise ValueError(f"none of {', '.join(sorted(kinds))} is possible with {state}")
     names = list(choices_by_kind)
-    (name,) = dice.choices(names, weights=[KINDS[kind_name].weight for kind_name in names])
+    (name,) = rng.choices(names, weights=[KINDS[kind_name].weight for kind_name in names])
     choices = choices_by_kind[name]
     if name == "fault":  # every fault is chosen once before one is repeated
-        times = Counter(operation.subject for operation in previous if operation.kind == name)
-        fewest = min(times[choice.subject] for choice in choices)
-        choices = [choice for choice in choices if times[choice.subject] == fewest]
-    operation = dice.choice(choices)
-    if KINDS[name].killable and dice.random() < KILLED:
-        kill = Kill(dice.choice(SIGNALS), round(dice.random(), 2))
+        fault_counts = Counter(
+            operation.subject for operation in previous if operation.kind == name
+        )
+        lowest_count = min(fault_counts[choice.subject] for choice in choices)
+        choices = [choice for choice in choices if fault_counts[choice.subject] == lowest_count]
+    operation = rng.choice(choices)
+    if KINDS[name].killable and rng.random() < KILLED:
+        kill = Kill(rng.choice(SIGNALS), round(rng.random(), 2))
         return replace(operation, kill=kill)
     return operation

@@ -58,7 +58,7 @@ def rows(
     """Yield one table row per group of outcomes. ``COLUMNS`` describes the columns.
 
     Parameters:
-        key: returns the name of an outcome's group; "" excludes the outcome.
+        key: a function that returns the name of an outcome's group, or "" to exclude the outcome.
     """
     groups: dict[str, list[Outcome]] = {}
     for outcome in outcomes:
@@ -77,7 +77,7 @@ def rows(
 
 
 def _count_repeats(repair: str) -> str:
-    """Replace consecutive runs of the same command with one entry and their number."""
+    """Replace consecutive runs of the same command with one entry that shows the count."""
     entries = []
     for command, runs in itertools.groupby(repair.split(", ")):
         count = len(list(runs))

@@ -28,7 +28,7 @@ class Result:
     """The result of a soak test.
 
     Parameters:
-        steps: each operation, with the seconds that it and the recovery took.
+        steps: each operation, with its duration in seconds, including the recovery.
         acknowledged, refused: the numbers of acknowledged and refused writes.
         lost: acknowledged writes that are missing.
         checks: the number of checks that `provision verify` ran.
@@ -68,7 +68,7 @@ def soak(
     """Run a sequence of operations on a new cluster while writers run, then verify the cluster.
 
     Parameters:
-        up: the command that creates the machines, without their number.
+        up: the command that creates the machines, without the number of nodes.
         completed: the number of operations that an existing cluster has already completed.
         seconds: the time after which no more operations start.
         report: the function that receives the outcome of each fault.
@@ -93,7 +93,7 @@ def soak(
         for writer in writers:
             writer.stop()
         settle(cluster, state)
-        lost = _lost_writes(cluster, writers)
+        lost_writes = _lost_writes(cluster, writers)
         checks, failed_checks = _verify(cluster)
         result = Result(
             seed=seed,
@@ -101,7 +101,7 @@ def soak(
             seconds=round(time.monotonic() - began, 1),
             acknowledged=sum(writer.acknowledged for writer in writers),
             refused=sum(writer.failed for writer in writers),
-            lost=lost,
+            lost=lost_writes,
             checks=checks,
             failed_checks=failed_checks,
         )
@@ -182,7 +182,7 @@ class _Recorder:
             repair = ", ".join(recovery.commands if recovery else ())
         if not faults:
             return
-        lost = _lost_writes(self.cluster, self.writers) if recovery else []
+        lost_writes = _lost_writes(self.cluster, self.writers) if recovery else []
         for fault in faults:
             self.report(
                 Outcome(
@@ -191,12 +191,12 @@ class _Recorder:
                     repair=repair,
                     recovered=recovery is not None,
                     seconds=recovery.seconds if recovery else 0.0,
-                    lost=len(lost),
+                    lost=len(lost_writes),
                     seed=self.seed,
                 )
             )
-        if lost:
-            raise SoakFailure("; ".join(lost))
+        if lost_writes:
+            raise SoakFailure("; ".join(lost_writes))
 
 
 def _wait_for_writes(writers: Sequence[LastingWriter]) -> None:
@@ -224,9 +224,9 @@ def _verify(cluster: SoakCluster) -> tuple[int, list[str]]:
         if not report.exists():
             raise
     checks = json.loads(report.read_text())["checks"]
-    failed = [check for check in checks if check["message"]]
+    failed_checks = [check for check in checks if check["message"]]
     return len(checks), [
-        f"{check['area']}: {check['name']}: {check['message']}" for check in failed
+        f"{check['area']}: {check['name']}: {check['message']}" for check in failed_checks
     ]
 
 

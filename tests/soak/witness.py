@@ -23,10 +23,10 @@ Its node may have failed, or its token may have changed."""
 
 
 class LastingWriter:
-    """Write through one node's agent with a series of writers, of which one is active.
+    """Write through one node's agent with a series of writers, one at a time.
 
     Parameters:
-        open_cluster: opens the cluster with its current addresses and tokens.
+        open_cluster: a function that opens the cluster with its current addresses and tokens.
         number: the number of the node.
     """
 
@@ -46,7 +46,7 @@ class LastingWriter:
         return sum(writer.stop().failed for writer in self._writers)
 
     def tend(self) -> None:
-        """Replace the active writer if it has ended or is not acknowledged."""
+        """Replace the active writer if it has ended or its writes are no longer acknowledged."""
         if (
             self._writers
             and not self._writers[-1].has_ended
@@ -72,7 +72,7 @@ class LastingWriter:
             writer.stop()
 
     def lost(self, view: ClusterView, readers: Sequence[Node]) -> list[Finding]:
-        """Return the acknowledged writes that are missing, as another server reads them."""
+        """Read the acknowledged writes through another server, and return the missing ones."""
         return [
             finding
             for writer in self._writers

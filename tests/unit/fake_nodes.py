@@ -1,4 +1,4 @@
-"""Nodes for tests of checks and of commands that ask nodes."""
+"""Fake nodes for testing checks and commands that query nodes."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from provision.verify.checks.base import CONNECTION_REFUSED, Answer, HttpRequest
 
 
 class FakeNodes:
-    """Implements ``Nodes`` with canned responses. Commands succeed and print nothing.
+    """Fake ``Nodes`` with canned responses. Commands succeed and print nothing.
 
     Parameters:
-        responses: bodies by the beginning of the path, such as ``/info``, or of node and path, such
-            as ``n1/info``. The first match counts. Other requests are refused.
+        responses: response bodies by path prefix, such as ``/info``, or by node and path prefix,
+            such as ``n1/info``. The first match wins. Other requests are refused.
 
     Attributes:
-        commands, requests: what was sent to the nodes.
+        commands, requests: the commands and requests that the nodes received.
     """
 
     def __init__(self, responses: Mapping[str, Any] | None = None) -> None:
@@ -36,8 +36,8 @@ class FakeNodes:
     def request(self, node: str, request: HttpRequest) -> HttpResponse:
         self.requests.append((node, request))
         path = path_of(request)
-        for start, body in self._responses.items():
-            if path.startswith(start) or f"{node}{path}".startswith(start):
+        for prefix, body in self._responses.items():
+            if path.startswith(prefix) or f"{node}{path}".startswith(prefix):
                 return response(body)
         return HttpResponse(0, error=CONNECTION_REFUSED)
 

@@ -1,4 +1,4 @@
-"""The audit of the locked dependencies, with the real pip-audit and a stand-in for OSV."""
+"""Test the audit of the locked dependencies with the real pip-audit and a stand-in for OSV."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Audit = Callable[[Set[str]], "subprocess.CompletedProcess[str]"]
 
 @pytest.fixture
 def audit() -> Iterator[Audit]:
-    """Run the script against a service that knows vulnerabilities in the given packages."""
+    """Run the script against a service that reports vulnerabilities in the given packages."""
     vulnerable: set[str] = set()
 
     class Service(BaseHTTPRequestHandler):
@@ -33,7 +33,7 @@ def audit() -> Iterator[Audit]:
             self.wfile.write(json.dumps(answer).encode())
 
         def log_message(self, format: str, *values: object) -> None:
-            """Keep the test's output free of requests."""
+            """Do not log requests to the test's output."""
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Service)
     threading.Thread(target=server.serve_forever, daemon=True).start()

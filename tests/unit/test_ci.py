@@ -35,9 +35,9 @@ def test_ci_files_follow_their_schema(tmp_path: Path, schema: str, texts: list[s
     files = [tmp_path / f"{number}.yml" for number in range(len(texts))]
     for file, text in zip(files, texts, strict=True):
         file.write_text(text)
-    checked = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-m", "check_jsonschema", "--builtin-schema", f"vendor.{schema}", *files],
         capture_output=True,
         text=True,
     )
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    assert process.returncode == 0, process.stdout + process.stderr

@@ -48,28 +48,28 @@ def test_each_claim_on_the_security_page_names_a_test_that_exists() -> None:
     rows = re.findall(r"^\| (.+) \| (.+) \|$", (ROOT / "docs" / "security.md").read_text(), re.M)
     claims = [row for row in rows if row[0] not in {"claim", "---"}]
     assert claims
-    for claim, named in claims:
-        names = re.findall(r"`(test_\w+)`", named)
+    for claim, evidence in claims:
+        names = re.findall(r"`(test_\w+)`", evidence)
         assert names, claim
         for name in names:
             assert re.search(rf"^def {name}\(", tests, re.M), f"{claim}: there is no {name}"
 
 
 def _parse(
-    command: click.Command, name: str, words: list[str], above: click.Context | None
+    command: click.Command, name: str, words: list[str], parent_context: click.Context | None
 ) -> None:
     try:
-        context = command.make_context(name, words, parent=above)
-    except click.exceptions.Exit as ended:  # --help, --version
-        assert ended.exit_code == 0
+        context = command.make_context(name, words, parent=parent_context)
+    except click.exceptions.Exit as exit_request:  # --help, --version
+        assert exit_request.exit_code == 0
         return
-    except click.BadParameter as wrong:  # the reader has the files
-        assert "does not exist" in wrong.message
+    except click.BadParameter as error:  # examples name files that only the reader has
+        assert "does not exist" in error.message
         return
     with context:
         if isinstance(command, click.Group):
             rest = [*context._protected_args, *context.args]
-            inner_name, inner, further = command.resolve_command(context, rest)
-            assert inner_name is not None
-            assert inner is not None
-            _parse(inner, inner_name, further, context)
+            subcommand_name, subcommand, subcommand_words = command.resolve_command(context, rest)
+            assert subcommand_name is not None
+            assert subcommand is not None
+            _parse(subcommand, subcommand_name, subcommand_words, context)

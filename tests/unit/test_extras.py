@@ -28,7 +28,7 @@ GIT = {"url": "https://example.com/p.git", "vcs_info": {"vcs": "git", "commit_id
         ("pyvenv.cfg", CHECKOUT, "pip install --editable '/src/my provision[dask]'"),
     ],
 )
-def test_the_command_fits_how_provision_was_installed(
+def test_the_command_matches_how_provision_was_installed(
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
     marker: str,
@@ -39,11 +39,13 @@ def test_the_command_fits_how_provision_was_installed(
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     monkeypatch.setenv("VIRTUAL_ENV", str(tmp_path))
     direct_url = json.dumps(origin) if origin else None
-    installed = SimpleNamespace(read_text=lambda name: direct_url)
-    monkeypatch.setattr(importlib.metadata, "distribution", lambda name: installed)
+    distribution = SimpleNamespace(read_text=lambda name: direct_url)
+    monkeypatch.setattr(importlib.metadata, "distribution", lambda name: distribution)
     assert install_command("dask") == command
 
 
-def test_an_environment_that_is_not_active_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_command_names_the_python_of_an_inactive_environment(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     assert install_command("dask").startswith(f"{sys.executable} -m pip install ")

@@ -1,4 +1,4 @@
-"""Reading YAML with the location of each value."""
+"""The YAML parser records the location of each value."""
 
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ def test_aliases_that_repeat_billions_of_values_are_refused(
 ) -> None:
     lines = ["a0: &a0 {x: 1}"]
     for number in range(1, 12):
-        nine = ", ".join([f"*a{number - 1}"] * 9)
-        lines.append(f"a{number}: &a{number} {level.format(nine)}")
+        aliases = ", ".join([f"*a{number - 1}"] * 9)
+        lines.append(f"a{number}: &a{number} {level.format(aliases)}")
     with pytest.raises(DataError, match="repeat more than 250000 values"):
         parse("\n".join(lines), *(["f"] if parse is not from_yaml else []))
 
@@ -111,6 +111,6 @@ def test_dumped_data_is_never_a_template() -> None:
     }
     text = dump_data(data)
     assert plain_yaml(text, "x.yml") == data
-    read = parse_yaml(text, "x.yml", trusted=True)
-    assert read == data
-    assert not is_template(read)
+    parsed_data = parse_yaml(text, "x.yml", trusted=True)
+    assert parsed_data == data
+    assert not is_template(parsed_data)

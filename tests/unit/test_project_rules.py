@@ -34,9 +34,9 @@ def test_agent_is_python_3_7_and_standard_library(file: Path) -> None:
         else:
             continue
         for name in names:
-            top = name.partition(".")[0]
-            ours = name == "provision.agent" or name.startswith("provision.agent.")
-            assert ours or top in sys.stdlib_module_names, f"imports {name}"
+            top_package = name.partition(".")[0]
+            is_agent_module = name == "provision.agent" or name.startswith("provision.agent.")
+            assert is_agent_module or top_package in sys.stdlib_module_names, f"imports {name}"
 
 
 def test_help_imports_no_slow_library() -> None:
@@ -50,9 +50,9 @@ def test_help_imports_no_slow_library() -> None:
     process = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True
     )
-    loaded = set(process.stdout.splitlines()[-1].split())
-    assert "click" in loaded
-    assert not loaded & {"paramiko", "fabric", "docker", "jinja2", "yaml", "rich", "pytest"}
+    loaded_modules = set(process.stdout.splitlines()[-1].split())
+    assert "click" in loaded_modules
+    assert not loaded_modules & {"paramiko", "fabric", "docker", "jinja2", "yaml", "rich", "pytest"}
 
 
 @pytest.mark.parametrize(("lock", "extras"), [("runtime", ()), ("development", ("dev",))])
@@ -65,9 +65,9 @@ def test_every_dependency_is_locked_with_hashes(lock: str, extras: tuple[str, ..
     entries = re.findall(r"^([\w.-]+)==([\w.]+)(.*(?:\n    --hash=sha256:.*)+)", text, re.M)
     assert len(entries) == len(re.findall(r"^\w", text, re.M)), "an entry has no hash"
     assert "://" not in text, "an index is named"
-    locked = {name: version for name, version, _ in entries}
+    locked_versions = {name: version for name, version, _ in entries}
     for requirement in map(Requirement, dependencies):
-        version = locked.get(canonicalize_name(requirement.name), "")
+        version = locked_versions.get(canonicalize_name(requirement.name), "")
         assert version and requirement.specifier.contains(version), f"`make lock`: {requirement}"
 
 
@@ -93,7 +93,7 @@ MAY_CREATE_TEMPLATES = {
 
 
 def test_only_text_of_this_machines_users_can_be_a_template() -> None:
-    """Add a file above only if neither a node nor a template can produce the text that it reads."""
+    """Add a file to MAY_CREATE_TEMPLATES only if no node or template can produce its input."""
     marking_files = set()
     for file in (ROOT / "provision").rglob("*.py"):
         name = str(file.relative_to(ROOT / "provision"))
@@ -115,11 +115,11 @@ def test_only_text_of_this_machines_users_can_be_a_template() -> None:
 
 def test_no_file_names_a_package_mirror() -> None:
     """The project must work with the registries and mirrors that its users have configured."""
-    listed = subprocess.run(
+    tracked_files = subprocess.run(
         ["git", "ls-files"], cwd=ROOT, capture_output=True, text=True, check=True
     ).stdout.split()
     mirror = re.compile(r"https?://(deb|security|snapshot|archive)\.debian\.org|pypi\.org/simple")
-    for name in listed:
+    for name in tracked_files:
         path = ROOT / name
         if path.suffix in {".md", ".py", ".yml", ".j2", ".toml", ".sh", ""} and path.is_file():
             text = path.read_text(encoding="utf-8", errors="replace")
@@ -127,7 +127,7 @@ def test_no_file_names_a_package_mirror() -> None:
 
 
 def test_functions_do_not_use_a_command_instead_of_a_function_of_the_same_name() -> None:
-    """A click command is callable and true, so neither mypy nor an `if` reveals the mistake."""
+    """A click command is callable and truthy, so neither mypy nor an `if` reveals the mistake."""
     mistakes = []
     for path in (ROOT / "provision" / "cli").rglob("*.py"):
         tree = ast.parse(path.read_text(encoding="utf-8"))
@@ -141,14 +141,15 @@ def test_functions_do_not_use_a_command_instead_of_a_function_of_the_same_name()
             )
         }
         for function in functions:
-            local, used = set[str](), set[str]()
+            local_names, used_names = set[str](), set[str]()
             for node in [node for part in function.body for node in ast.walk(part)]:
                 if isinstance(node, ast.ImportFrom):
-                    local |= {alias.asname or alias.name for alias in node.names}
+                    local_names |= {alias.asname or alias.name for alias in node.names}
                 elif isinstance(node, ast.Name):
-                    (used if isinstance(node.ctx, ast.Load) else local).add(node.id)
-            local |= {node.arg for node in ast.walk(function) if isinstance(node, ast.arg)}
+                    (used_names if isinstance(node.ctx, ast.Load) else local_names).add(node.id)
+            local_names |= {node.arg for node in ast.walk(function) if isinstance(node, ast.arg)}
             mistakes += [
-                f"{path.name}: {function.name}: {name}" for name in used & commands - local
+                f"{path.name}: {function.name}: {name}"
+                for name in used_names & commands - local_names
             ]
     assert mistakes == []

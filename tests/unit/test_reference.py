@@ -1,4 +1,4 @@
-"""The generated documentation says what the code does now."""
+"""The generated documentation matches the current code."""
 
 from __future__ import annotations
 

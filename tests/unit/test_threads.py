@@ -1,4 +1,4 @@
-"""Ctrl-C does not wait for threads, but every other end of a block does."""
+"""Leaving a thread pool's `with` block waits for its threads, except after Ctrl-C."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Create, install and bootstrap three real VMs with the command line, as a user does.
 
 PROVISION_TEST_VMS   the number of VMs, 3 by default
-PROVISION_TEST_BOX   a box to use; by default, `provision image box` creates it, and it is kept in
+PROVISION_TEST_BOX   the box to use; by default, `provision image box` creates one, which is kept in
                      ~/.cache/provision/boxes until its recipe changes
 PROVISION_TEST_KEEP  a folder in which the machines are kept for the next run
 """
@@ -26,8 +26,8 @@ from provision.machines.vagrant import box_files as vagrant_box_files
 from provision.resources import resource
 
 NODES = int(os.environ.get("PROVISION_TEST_VMS", "3"))
-# Packages in the box, because an emulated machine unpacks them ten times as slowly as this host:
-# the Docker Engine, and the dependencies of Consul's package.
+# The box includes the Docker Engine and the dependencies of Consul's package, because an emulated
+# machine takes ten times as long as this host to unpack them.
 INCLUDE = ("docker.io", "adduser", "pipexec")
 IMAGE = "provision/probe:1"
 
@@ -77,8 +77,8 @@ def box() -> Path:
         print(f"--- box: {cached_box} was created from the current recipe", flush=True)
         return cached_box
     cached_box.parent.mkdir(parents=True, exist_ok=True)
-    for outdated in cached_box.parent.glob("*.box"):
-        outdated.unlink()
+    for outdated_box in cached_box.parent.glob("*.box"):
+        outdated_box.unlink()
     include = (word for package in INCLUDE for word in ("--include", package))
     run(
         ["image", "box", "--provider", "libvirt", "--output", str(cached_box), *include],
@@ -98,13 +98,13 @@ def recipe_hash() -> str:
 
 def run(arguments: Sequence[str], folder: Path) -> None:
     """Run provision. Its output goes to the terminal, followed by its duration."""
-    began = time.monotonic()
+    start_time = time.monotonic()
     result = subprocess.run(
         [sys.executable, "-m", "provision", *arguments],
         cwd=folder,
         env=environment(folder),
     )
-    print(f"--- provision {arguments[0]}: {time.monotonic() - began:.0f} s", flush=True)
+    print(f"--- provision {arguments[0]}: {time.monotonic() - start_time:.0f} s", flush=True)
     assert result.returncode == 0, f"provision {' '.join(arguments)}: exit {result.returncode}"
 
 
@@ -137,7 +137,7 @@ def machines(box: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cl
 
 
 def kill_after_output(text: str, cluster: Cluster, *arguments: str) -> None:
-    """Run provision until it prints a text, then kill it with SIGKILL while Vagrant still runs."""
+    """Run provision until it prints ``text``, then send it SIGKILL while Vagrant still runs."""
     with subprocess.Popen(
         [sys.executable, "-m", "provision", "--cluster", cluster.name, *arguments],
         cwd=cluster.folder,

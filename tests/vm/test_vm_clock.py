@@ -1,6 +1,6 @@
 """Test a node with a wrong clock.
 
-A container cannot have one, because it shares its host's clock.
+This needs a VM, because a container shares its host's clock.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def test_commands_work_and_verify_reports_the_clock(cluster: Cluster, skew: str)
         assert result.returncode == 2, result.stdout
         assert f"{node} has a clock that differs by" in result.stdout
     finally:
-        # systemd-timesyncd never sets the clock to a time before this file's.
+        # systemd-timesyncd never sets the clock to a time before this file's modification time.
         remove_saved_time = "rm -f /var/lib/systemd/timesync/clock"
         cluster.ssh(
             node, f"{remove_saved_time}; date -s @{time.time()}; systemctl start systemd-timesyncd"

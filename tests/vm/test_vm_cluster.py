@@ -1,4 +1,4 @@
-"""Test what needs a kernel of its own: the routing mesh and encrypted overlay networks."""
+"""Test the routing mesh and encrypted overlay networks, which need one kernel per node."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ REQUEST = """
 until busybox timeout 20 busybox wget -q -O - http://tasks.{name}/; do sleep 2; done
 sleep 9999
 """
-PATIENCE = 1500
+TIMEOUT_SECONDS = 1500
 
 
 @contextmanager
@@ -41,7 +41,7 @@ def service(cluster: Cluster, name: str, node: str, command: str, *options: str)
 
 def response_text(url: str) -> str:
     """Wait until a URL responds, and return its text."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while True:
         try:
             with urllib.request.urlopen(url, timeout=10) as response:
@@ -90,7 +90,7 @@ def capture_request(
 ) -> dict[str, str]:
     """Send a request to the service from another node, and capture the traffic between both nodes.
 
-    The files have names with .pcap because AppArmor does not let tcpdump read others.
+    The capture file's name ends in .pcap, because AppArmor does not let tcpdump read other files.
     """
     peer = cluster.address(server)
     cluster.ssh(
@@ -102,7 +102,7 @@ def capture_request(
         for i in $(seq 60); do grep -q listening /tmp/said && exit; sleep 1; done; exit 1
         """,
     )
-    # Use a task, because `docker run` fails if its network is not available within 20 seconds.
+    # Use a service, because `docker run` fails if its network is not available within 20 seconds.
     with service(
         cluster, f"{name}-ask", client, REQUEST.format(name=name), f"--network {name}-net"
     ):
@@ -110,7 +110,7 @@ def capture_request(
             client,
             f"""
             asker() {{ docker ps -q --filter label=com.docker.swarm.service.name={name}-ask; }}
-            for i in $(seq {PATIENCE // 15}); do
+            for i in $(seq {TIMEOUT_SECONDS // 15}); do
                 answer=$(docker logs "$(asker)" 2>/dev/null) && [ -n "$answer" ] && break
                 sleep 10
             done

@@ -1,7 +1,7 @@
 """Run `provision machine` commands on a VM, as users of docker-machine do.
 
-tests/integration/machine_commands tests every option on container nodes. These tests cover what can
-differ with another driver. They share the last machine, which the last test removes.
+tests/integration/machine_commands tests every option on container nodes. The tests in this file
+cover behavior that depends on the driver. They share the last machine, which the last test removes.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ BOOT = "cat /proc/sys/kernel/random/boot_id"
 
 @pytest.fixture(scope="module")
 def cli(cluster: Cluster) -> MachineCli:
-    home = {**environment(cluster.folder), "DOCKER_CONFIG": str(cluster.folder / "docker")}
-    return MachineCli(cluster.folder, home, patience=1800)
+    variables = {**environment(cluster.folder), "DOCKER_CONFIG": str(cluster.folder / "docker")}
+    return MachineCli(cluster.folder, variables, patience=1800)
 
 
 @pytest.fixture(scope="module")
@@ -129,8 +129,8 @@ def test_the_machine_stops_starts_and_restarts(
 def test_rm_removes_the_machine_and_its_disk(
     cluster: Cluster, cli: MachineCli, machine: str
 ) -> None:
-    refused = cli.run("machine", "rm", "-y", machine, expect=2)
-    assert "swarm" in refused.stderr
+    refusal = cli.run("machine", "rm", "-y", machine, expect=2)
+    assert "swarm" in refusal.stderr
     assert "still declared" in cli.machine("rm", "-f", machine)
     assert cli.machine("ls", "-q").split() == cluster.nodes[:-1]
     for listing in (["list", "--all", "--name"], ["vol-list", "default"]):

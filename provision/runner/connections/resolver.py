@@ -15,7 +15,6 @@ from provision.errors import InventoryError, PlaybookError, did_you_mean
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import location_of
 from provision.playbook.model import Settings
-from provision.runner.connections import resolver
 from provision.runner.connections.ssh_arguments import SshArguments, parse
 from provision.runner.keywords import as_bool
 from provision.runner.options import RunOptions
@@ -298,14 +297,14 @@ class Connections:
 
         Parameters:
             host: The host that runs the task.
-            written: The host's variables in ``resolver.NAMES``, not rendered.
+            written: The host's variables in ``NAMES``, not rendered.
             variables: All variables of the host, rendered on use.
             scope: The variables with which the task's keywords are rendered.
 
         Raises:
-            InventoryError, PlaybookError: See ``resolver.resolve``.
+            InventoryError, PlaybookError: See ``resolve``.
         """
-        keywords = tuple(getattr(settings, name) for name in resolver.KEYWORDS)
+        keywords = tuple(getattr(settings, name) for name in KEYWORDS)
         key = (keywords, written)
         cached = self._cache.get(host)
         if cached is not None and cached[0] == key:
@@ -313,12 +312,12 @@ class Connections:
         if is_template(keywords):
             rendered = {
                 name: self._templar.render(value, scope)
-                for name, value in zip(resolver.KEYWORDS, keywords, strict=True)
+                for name, value in zip(KEYWORDS, keywords, strict=True)
                 if is_template(value)
             }
             settings = replace(settings, **rendered)
         implicit = self._is_implicit(host)
-        connection = resolver.resolve(
+        connection = resolve(
             host, variables, settings, self._options, implicit=implicit, find_plugin=_find_plugin
         )
         if connection.target.plugin is not None:  # a plugin also reads other variables
@@ -330,7 +329,7 @@ class Connections:
         return connection
 
     def _warn_of_unused_options(self, variables: Scope) -> None:
-        unused_options = {*resolver.unused_ssh_options(variables, self._options)} - self._reported
+        unused_options = {*unused_ssh_options(variables, self._options)} - self._reported
         if unused_options:
             self._reported |= unused_options
             self._warn(f"these SSH options have no effect: {', '.join(sorted(unused_options))}")

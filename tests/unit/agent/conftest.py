@@ -1,4 +1,4 @@
-"""Run a real agent in a subprocess, with modules for these tests."""
+"""Run a real agent in a subprocess, with extra modules for these tests."""
 
 from __future__ import annotations
 
@@ -100,14 +100,14 @@ def code(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def start_agent(code: Path) -> Iterator[Callable[[], RunningAgent]]:
-    started: list[RunningAgent] = []
+    agents: list[RunningAgent] = []
 
     def start() -> RunningAgent:
-        started.append(RunningAgent(code))
-        return started[-1]
+        agents.append(RunningAgent(code))
+        return agents[-1]
 
     yield start
-    for agent in started:
+    for agent in agents:
         agent.stdin.close()
         agent.process.wait(10)
 

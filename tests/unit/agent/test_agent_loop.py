@@ -13,7 +13,7 @@ from tests.unit.agent.conftest import RunningAgent
 
 
 def has_ended(pid: int) -> bool:
-    """Wait for the end of a process. A zombie has ended."""
+    """Wait for a process to end, and return whether it did. A zombie counts as ended."""
     for _ in range(100):
         try:
             state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]

@@ -20,10 +20,12 @@ def test_names_are_listed_without_imports() -> None:
         " catalog.load_module('ping');"
         " print(len(n), sum(m.startswith('provision.agent.modules.') for m in sys.modules))"
     )
-    out = subprocess.run([sys.executable, "-c", line], capture_output=True, text=True, check=True)
-    names, imported = out.stdout.split()
-    assert int(names) == len(catalog.module_names())
-    assert imported == "1"
+    process = subprocess.run(
+        [sys.executable, "-c", line], capture_output=True, text=True, check=True
+    )
+    name_count, imported_count = process.stdout.split()
+    assert int(name_count) == len(catalog.module_names())
+    assert imported_count == "1"
 
 
 @pytest.mark.parametrize(
@@ -44,8 +46,10 @@ def test_names_and_aliases_are_resolved(name: str, short: str | None) -> None:
 
 
 def test_the_list_of_aliases_is_complete() -> None:
-    declared = {alias: name for name, spec in catalog.all_specs().items() for alias in spec.aliases}
-    assert declared == catalog.ALIASES
+    declared_aliases = {
+        alias: name for name, spec in catalog.all_specs().items() for alias in spec.aliases
+    }
+    assert declared_aliases == catalog.ALIASES
 
 
 @pytest.mark.parametrize("name", ["no_such_module", "_private", "os", "..main"])

@@ -54,17 +54,17 @@ def test_the_hello_is_json_with_the_usual_facts() -> None:
 
 
 def test_addresses_match_those_of_the_system() -> None:
-    completed = subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=True)
-    expected = {address for address in completed.stdout.split() if ":" not in address}
+    process = subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=True)
+    expected = {address for address in process.stdout.split() if ":" not in address}
     assert expected <= set(facts.hello()["all_ipv4_addresses"])
 
 
 def test_the_default_route_has_interface_and_address() -> None:
-    collected = network.collect()
-    default = collected["default_ipv4"]
+    node_facts = network.collect()
+    default = node_facts["default_ipv4"]
     if default:
         name = default["interface"].replace("-", "_").replace(".", "_")
-        assert collected[name]["ipv4"]["address"] == default["address"]
+        assert node_facts[name]["ipv4"]["address"] == default["address"]
         assert default["gateway"]
 
 
@@ -94,11 +94,11 @@ def test_distributions_are_recognized(
         "provision.agent.facts.distribution.sources.read_text",
         lambda path, default="": release if path == "/etc/os-release" else default,
     )
-    collected = distribution.collect()
+    node_facts = distribution.collect()
     names = ("", "_version", "_major_version", "_release")
     assert (
-        *(collected["distribution" + name] for name in names),
-        collected["os_family"],
+        *(node_facts["distribution" + name] for name in names),
+        node_facts["os_family"],
     ) == expected
 
 
@@ -122,11 +122,13 @@ def test_local_facts_are_read_from_files_and_programs(tmp_path: Path) -> None:
     failing = tmp_path / "failing.fact"
     failing.write_text("#!/bin/sh\necho no >&2\nexit 3\n")
     failing.chmod(0o755)
-    collected, warnings = local.collect(str(tmp_path))
-    assert collected["json"] == {"a": [1]}
-    assert collected["ini"] == {"section": {"key": "value"}}
-    assert "error loading facts as ini" in collected["broken"] and warnings == [collected["broken"]]
-    assert set(collected) == {"json", "ini", "broken"}
+    node_facts, warnings = local.collect(str(tmp_path))
+    assert node_facts["json"] == {"a": [1]}
+    assert node_facts["ini"] == {"section": {"key": "value"}}
+    assert "error loading facts as ini" in node_facts["broken"] and warnings == [
+        node_facts["broken"]
+    ]
+    assert set(node_facts) == {"json", "ini", "broken"}
     assert len(local.programs(str(tmp_path))) == 2
     args = {
         "gather_subset": ["min"],
@@ -181,10 +183,10 @@ def test_filters_match_with_and_without_the_prefix() -> None:
     args: dict[str, object] = {"gather_subset": ["all"]}
     args["filter"] = ["mem*_mb", "ansible_hostname"]
     args |= {"fact_path": "/nonexistent", "gather_timeout": 10}
-    collected = setup.run(ModuleTask(args))["ansible_facts"]
-    assert "ansible_hostname" in collected
-    assert "ansible_memtotal_mb" in collected
-    assert "ansible_kernel" not in collected
+    node_facts = setup.run(ModuleTask(args))["ansible_facts"]
+    assert "ansible_hostname" in node_facts
+    assert "ansible_memtotal_mb" in node_facts
+    assert "ansible_kernel" not in node_facts
 
 
 def test_the_date_follows_a_changed_time_zone(monkeypatch: pytest.MonkeyPatch) -> None:

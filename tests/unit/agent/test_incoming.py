@@ -1,4 +1,4 @@
-"""Large content is hashed and written while it arrives, and only replaces a complete file."""
+"""Large content is hashed and written as it arrives. It replaces a file only once complete."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ CONTENT = os.urandom(1 << 20) * (STREAMED_SIZE // (1 << 20) + 2) + b"the last, o
 
 def copying(dest: Path, content: bytes = CONTENT, **more: Any) -> dict[str, Any]:
     args = {"dest": str(dest), "checksum": hashlib.sha1(content).hexdigest(), "mode": "0640"}
-    given = {**args, "content_follows": True, "size": len(content)}
-    return {"id": 1, "module": "copy", "args": given, **more}
+    content_args = {**args, "content_follows": True, "size": len(content)}
+    return {"id": 1, "module": "copy", "args": content_args, **more}
 
 
 def unfinished_files(folder: Path) -> list[str]:
     return [path.name for path in folder.iterdir() if path.name.startswith(".provision-")]
 
 
-def eventually(holds: Any) -> bool:
+def eventually(condition: Any) -> bool:
     for _ in range(200):
-        if holds():
+        if condition():
             return True
         time.sleep(0.05)
     return False
@@ -160,24 +160,24 @@ def test_a_terminated_agent_removes_its_temporary_files(
 
 def test_the_sender_waits_if_the_module_is_slow() -> None:
     content = IncomingContent((MAX_WAITING_CHUNKS + 5) * 3)
-    fed: list[int] = []
+    fed_chunks: list[int] = []
 
     def feed() -> None:
         for number in range(MAX_WAITING_CHUNKS + 5):
             content.feed(b"%03d" % number, waiting=lambda: None)
-            fed.append(number)
+            fed_chunks.append(number)
 
-    feeding = threading.Thread(target=feed, daemon=True)
-    feeding.start()
-    assert eventually(lambda: len(fed) == MAX_WAITING_CHUNKS)
+    feeder = threading.Thread(target=feed, daemon=True)
+    feeder.start()
+    assert eventually(lambda: len(fed_chunks) == MAX_WAITING_CHUNKS)
     chunks = iter(content)
     assert next(chunks) == b"000"
-    assert eventually(lambda: len(fed) == MAX_WAITING_CHUNKS + 1)
+    assert eventually(lambda: len(fed_chunks) == MAX_WAITING_CHUNKS + 1)
     assert b"".join(chunks) == b"".join(
         b"%03d" % number for number in range(1, MAX_WAITING_CHUNKS + 5)
     )
-    feeding.join(10)
-    assert not feeding.is_alive()
+    feeder.join(10)
+    assert not feeder.is_alive()
 
 
 def test_feed_calls_back_while_it_waits() -> None:
@@ -194,20 +194,18 @@ def test_feed_calls_back_while_it_waits() -> None:
     assert len(calls) == 3
 
 
-def test_pings_are_sent_while_content_waits_for_a_busy_module(
+def test_pongs_are_sent_while_content_waits_for_a_busy_module(
     agent: RunningAgent, tmp_path: Path
 ) -> None:
-    """The agent cannot read and answer pings then, because content blocks its input."""
+    """The waiting content blocks the agent's input, so the agent cannot read pings."""
     agent.send({"id": 1, "module": "program", "args": {"value": "sleep 7"}})
     dest = tmp_path / "large"
     content = CONTENT + bytes(2 * MAX_WAITING_CHUNKS << 20)
-    sending = threading.Thread(
-        target=agent.send, args=(copying(dest, content) | {"id": 2}, content)
-    )
-    sending.start()
-    sent: list[dict[str, Any]] = []
-    while not sent or sent[-1].get("id") != 2:
-        sent.append(agent.receive()[0])
-    sending.join(10)
-    assert {"pong": 0} in sent
+    sender = threading.Thread(target=agent.send, args=(copying(dest, content) | {"id": 2}, content))
+    sender.start()
+    messages: list[dict[str, Any]] = []
+    while not messages or messages[-1].get("id") != 2:
+        messages.append(agent.receive()[0])
+    sender.join(10)
+    assert {"pong": 0} in messages
     assert dest.read_bytes() == content

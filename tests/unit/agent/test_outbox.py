@@ -1,4 +1,4 @@
-"""Frames that may wait are sent together, after a short time at the latest."""
+"""The outbox batches frames that can wait, and sends them within a short time."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def closed() -> threading.Event:
 
 @pytest.fixture
 def long_hold(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Waiting frames are not sent because of the time that has passed."""
+    """Make the flush delay so long that it does not expire during a test."""
     monkeypatch.setattr(main, "FLUSH_DELAY", 60.0)
 
 
@@ -65,9 +65,9 @@ def test_waiting_frames_are_sent_after_a_short_time(
 
 
 def test_a_closed_channel_is_reported(closed: threading.Event) -> None:
-    reading, writing = os.pipe()
-    os.close(reading)
-    box = Outbox(writing, closed.set)
+    read_end, write_end = os.pipe()
+    os.close(read_end)
+    box = Outbox(write_end, closed.set)
     box.send(b"frame", more=True)
     assert closed.wait(30)
-    os.close(writing)
+    os.close(write_end)

@@ -9,9 +9,9 @@ from provision.agent.task import ModuleFailed, ModuleTask
 
 
 def run(command: str | list[str], stdin: str | None = None) -> tuple[int, str, str, list[str]]:
-    emitted: list[str] = []
-    rc, out, err = process.run(command, None, stdin, {}, None, emitted.append)
-    return rc, out, err, emitted
+    emitted_texts: list[str] = []
+    rc, stdout, stderr = process.run(command, None, stdin, {}, None, emitted_texts.append)
+    return rc, stdout, stderr, emitted_texts
 
 
 def test_status_and_output_are_returned() -> None:
@@ -23,11 +23,11 @@ def test_a_signal_gives_a_negative_status() -> None:
 
 
 def test_large_output_on_both_streams_does_not_block() -> None:
-    big = 1_000_000
-    line = f"head -c {big} /dev/zero | tr '\\0' a; head -c {big} /dev/zero | tr '\\0' b >&2"
-    rc, out, err, emitted = run(line)
-    assert (rc, len(out), len(err)) == (0, big, big)
-    assert sum(len(text) for text in emitted) == 2 * big
+    size = 1_000_000
+    line = f"head -c {size} /dev/zero | tr '\\0' a; head -c {size} /dev/zero | tr '\\0' b >&2"
+    rc, stdout, stderr, emitted_texts = run(line)
+    assert (rc, len(stdout), len(stderr)) == (0, size, size)
+    assert sum(len(text) for text in emitted_texts) == 2 * size
 
 
 def test_large_input_is_passed_on() -> None:
@@ -40,7 +40,7 @@ def test_unread_input_is_ignored() -> None:
 
 
 def test_complete_lines_are_emitted_immediately() -> None:
-    seen: list[tuple[str, float]] = []
+    timed_output: list[tuple[str, float]] = []
     start = time.monotonic()
     process.run(
         "printf 'one\\ntw'; sleep 0.4; printf 'o\\nrest'",
@@ -48,23 +48,23 @@ def test_complete_lines_are_emitted_immediately() -> None:
         None,
         {},
         None,
-        lambda text: seen.append((text, time.monotonic() - start)),
+        lambda text: timed_output.append((text, time.monotonic() - start)),
     )
-    assert [text for text, _ in seen] == ["one\n", "two\n", "rest"]
-    assert seen[1][1] - seen[0][1] > 0.2
+    assert [text for text, _ in timed_output] == ["one\n", "two\n", "rest"]
+    assert timed_output[1][1] - timed_output[0][1] > 0.2
 
 
 def test_background_processes_do_not_block_the_result() -> None:
     # Waiting for the background process would exceed the time limit of the tests.
-    rc, out, _, _ = run("sleep 400 & echo $!")
+    rc, stdout, _, _ = run("sleep 400 & echo $!")
     assert rc == 0
-    process.kill_group(int(out))
-    run(["kill", out.strip()])
+    process.kill_group(int(stdout))
+    run(["kill", stdout.strip()])
 
 
 def test_the_last_output_is_complete_despite_background_processes() -> None:
-    rc, out, _, _ = run("sleep 400 & head -c 300000 /dev/zero | tr '\\0' x; echo; echo $!")
-    lines = out.splitlines()
+    rc, stdout, _, _ = run("sleep 400 & head -c 300000 /dev/zero | tr '\\0' x; echo; echo $!")
+    lines = stdout.splitlines()
     assert rc == 0
     assert len(lines[0]) == 300_000
     run(["kill", lines[1]])

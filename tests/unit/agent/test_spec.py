@@ -95,23 +95,23 @@ def test_paths_are_only_expanded_on_the_node(monkeypatch: pytest.MonkeyPatch) ->
 
 def test_values_that_are_not_known_yet_are_accepted() -> None:
     args = {"name": "{{ x }}", "count": "{{ n }}", "state": "{{ s }}"}
-    validated = SPEC.validate(args, is_template=lambda v: isinstance(v, str) and "{{" in v)
-    assert validated["count"] == "{{ n }}"
+    validated_args = SPEC.validate(args, is_template=lambda v: isinstance(v, str) and "{{" in v)
+    assert validated_args["count"] == "{{ n }}"
 
 
 def test_secrets_are_found_at_any_depth() -> None:
     args = {"name": "x", "token": "s3cret", "ports": [{"port": 1, "key": "k3y"}]}
     assert sorted(SPEC.secrets(args)) == ["k3y", "s3cret"]
-    number = Spec(name="n", summary="", params=(Param("pin", type="int", secret=True),))
+    numeric_spec = Spec(name="n", summary="", params=(Param("pin", type="int", secret=True),))
     with pytest.raises(ArgumentError) as caught:
-        number.validate({"pin": "s3cret"})
+        numeric_spec.validate({"pin": "s3cret"})
     assert "s3cret" not in caught.value.message
 
 
 @given(st.sampled_from(sorted(TRUE_WORDS | FALSE_WORDS)), st.booleans())
 def test_booleans_are_case_insensitive(word: str, upper: bool) -> None:
-    spelt = word.upper() if upper else word
-    enabled = SPEC.validate({"name": "x", "enabled": spelt})["enabled"]
+    spelling = word.upper() if upper else word
+    enabled = SPEC.validate({"name": "x", "enabled": spelling})["enabled"]
     assert enabled is (word in TRUE_WORDS)
 
 
@@ -123,16 +123,16 @@ def test_booleans_are_case_insensitive(word: str, upper: bool) -> None:
 )
 def test_validated_arguments_are_complete(args: dict[str, Any]) -> None:
     try:
-        validated = SPEC.validate(args)
+        validated_args = SPEC.validate(args)
     except ArgumentError:
         return
-    assert set(validated) == {p.name for p in SPEC.params}
-    assert SPEC.validate(validated) == validated
+    assert set(validated_args) == {p.name for p in SPEC.params}
+    assert SPEC.validate(validated_args) == validated_args
 
 
 def test_the_error_for_a_refused_parameter_contains_the_reason() -> None:
-    declared = Spec(name="m", summary="", refused=(("build", "build it elsewhere"),))
+    spec = Spec(name="m", summary="", refused=(("build", "build it elsewhere"),))
     with pytest.raises(ArgumentError, match="'build' is not supported") as caught:
-        declared.validate({"build": {"path": "."}})
+        spec.validate({"build": {"path": "."}})
     assert caught.value.hint == "build it elsewhere"
-    assert declared.validate({"build": None}) == {}
+    assert spec.validate({"build": None}) == {}

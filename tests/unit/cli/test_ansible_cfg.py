@@ -74,7 +74,7 @@ def test_the_nearest_file_is_used(home: Path) -> None:
     assert read_settings({"ANSIBLE_CONFIG": str(other)}).get("forks") == 4
 
 
-def test_a_folder_that_everybody_writes_in_is_not_trusted(
+def test_a_world_writable_folder_is_not_trusted(
     home: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (home / "ansible.cfg").write_text("[defaults]\nforks = 3\n")
@@ -135,7 +135,7 @@ def test_roles_are_in_the_folders_of_ansible_by_default() -> None:
 
 
 @given(text=st.text())
-def test_no_file_causes_a_traceback(text: str) -> None:
+def test_arbitrary_file_content_never_causes_a_traceback(text: str) -> None:
     path = Path("ansible.cfg")
     path.write_text(text, encoding="utf-8", errors="surrogatepass")
     try:

@@ -63,7 +63,7 @@ def test_an_error_changes_neither_the_terminal_nor_the_exit_code(
     assert "\u202e" not in error
 
 
-def test_extra_vars_in_all_their_forms(empty_folder: Path) -> None:
+def test_extra_vars_are_parsed_in_all_their_forms(empty_folder: Path) -> None:
     (empty_folder / "v.yml").write_text("from_file: [1, 2]\n")
     variables = parse_extra_vars(("a=1 b='x y'", '{"n": 2}', "@v.yml", "k: v", "a=2"))
     assert variables == {"a": "2", "b": "x y", "n": 2, "from_file": [1, 2], "k": "v"}
@@ -98,16 +98,16 @@ def test_long_errors_are_wrapped_but_commands_stay_on_one_line() -> None:
     ]
 
 
-def test_a_full_disk_is_named_as_such() -> None:
+def test_a_full_disk_is_reported_with_a_hint() -> None:
     with Path("/dev/full").open("w") as full:
-        completed = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-m", "provision", "doc", "ping"],
             stdout=full,
             stderr=subprocess.PIPE,
             text=True,
         )
-    assert completed.returncode == 1
-    assert "No space left on device\nhint: free disk space" in completed.stderr
+    assert process.returncode == 1
+    assert "No space left on device\nhint: free disk space" in process.stderr
 
 
 def test_ctrl_c_reports_the_progress_and_how_to_continue(

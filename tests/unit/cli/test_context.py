@@ -12,7 +12,7 @@ from provision.cli.context import CLUSTER_COMMANDS, Settings
 
 
 def command_paths(group: click.Group, above: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-    """Yield the names that lead to each command, such as ``("swarm", "tokens")``."""
+    """Yield the path of each command, such as ``("swarm", "tokens")``."""
     context = click.Context(group)
     for name in group.list_commands(context):
         yield (*above, name)
@@ -25,8 +25,8 @@ def parse(path: Sequence[str], options: Sequence[str] = (), after: int = 0) -> c
     """Parse a command line without running it, and return the command's context.
 
     Parameters:
-        options: extra words.
-        after: the number of command names before them.
+        options: extra words to insert into the command line.
+        after: the number of command names that come before the options.
     """
     command: click.Command = cli
     context = None

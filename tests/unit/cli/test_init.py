@@ -26,7 +26,7 @@ IMPORTED = tuple(Named(f"lab-node-{n}", n, "static") for n in (1, 2, 4))
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Return the current folder, a new project. Clusters are in the folder `state` next to it."""
+    """Change to a new project folder and return it. Clusters are stored in `../state`."""
     folder = tmp_path / "My Project"
     folder.mkdir()
     monkeypatch.chdir(folder)
@@ -147,7 +147,7 @@ def test_all_files_that_can_be_requested_are_valid(
         ("--builtin-schema=vendor.github-workflows", ".github/workflows/cluster.yml"),
         ("--builtin-schema=vendor.gitlab-ci", ".gitlab-ci.yml"),
     ):
-        checked = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-m", "check_jsonschema", schema, file], capture_output=True, text=True
         )
-        assert checked.returncode == 0, checked.stdout + checked.stderr
+        assert process.returncode == 0, process.stdout + process.stderr

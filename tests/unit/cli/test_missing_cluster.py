@@ -1,4 +1,4 @@
-"""Commands say which cluster does not exist, why they use it, and how to create it."""
+"""The error for a missing cluster says its name, why it was selected, and how to create it."""
 
 from __future__ import annotations
 

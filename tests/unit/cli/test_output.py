@@ -41,5 +41,5 @@ def test_purposes_of_long_commands_are_on_lines_of_their_own(
 )
 def test_plan_suggests_up_with_the_same_options(words: str) -> None:
     command = shape_options(click.command()(lambda **options: up_command(options)))
-    suggested = command.main(words.split(), standalone_mode=False)
-    assert sorted(suggested.split()) == sorted(["provision", "up", *words.split()])
+    suggestion = command.main(words.split(), standalone_mode=False)
+    assert sorted(suggestion.split()) == sorted(["provision", "up", *words.split()])

@@ -1,4 +1,4 @@
-"""Passwords are entered at a terminal, which does not show them."""
+"""Passwords and variables are prompted for at a terminal. Passwords are not echoed."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def at_a_terminal(folder: Path, *words: str, answers: list[str]) -> tuple[int, s
     return run.returncode, output.decode()
 
 
-def test_the_vault_password(tmp_path: Path) -> None:
+def test_the_vault_password_is_prompted_for_and_not_echoed(tmp_path: Path) -> None:
     (tmp_path / "secret.yml").write_text(Vault({"default": "typed"}).encrypt("word: opened\n"))
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n  vars_files: [secret.yml]\n"
@@ -52,7 +52,7 @@ def test_the_vault_password(tmp_path: Path) -> None:
     assert "typed" not in output
 
 
-def test_passwords_to_log_in_and_to_become(tmp_path: Path) -> None:
+def test_ssh_and_become_passwords_are_prompted_for(tmp_path: Path) -> None:
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n  tasks: [{debug: {msg: went on}}]\n"
     )
@@ -63,7 +63,7 @@ def test_passwords_to_log_in_and_to_become(tmp_path: Path) -> None:
     assert "went on" in output
 
 
-def test_variables_of_a_play(tmp_path: Path) -> None:
+def test_vars_prompt_asks_for_the_variables_of_a_play(tmp_path: Path) -> None:
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n"
         "  vars_prompt:\n"

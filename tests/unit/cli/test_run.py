@@ -34,8 +34,8 @@ def test_parameters_are_pairs_or_json(hosts: str, capsys: pytest.CaptureFixture[
 def test_a_failed_command_shows_its_output_on_one_line(
     hosts: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    failing = "echo one; echo two; exit 3"
-    assert run(["run", "a", "-i", hosts, "-o", "-m", "shell", "-a", failing]) == 2
+    failing_command = "echo one; echo two; exit 3"
+    assert run(["run", "a", "-i", hosts, "-o", "-m", "shell", "-a", failing_command]) == 2
     output = capsys.readouterr().out
     assert output == "a | FAILED | rc=3 >> one\\ntwo\\nnon-zero return code\n"
 

@@ -53,7 +53,7 @@ def test_strict_reports_all_mistakes_of_all_files_at_once(
         assert errors.count(place) == 1, errors
 
 
-def test_missing_files_are_no_mistake_if_a_condition_may_skip_them(
+def test_missing_files_are_accepted_if_a_condition_may_skip_them(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     _write(
@@ -92,10 +92,10 @@ def test_mistakes_that_ansible_accepts_are_warnings(capfd: pytest.CaptureFixture
         }
     )
     assert run(["play", "--syntax-check", "site.yml"]) == 0
-    printed = capfd.readouterr()
-    assert "[WARNING]: " in printed.err and "\nOrigin: more.yml:1" in printed.err
-    assert "mdoe" in printed.err
-    assert "site.yml: no errors found" in printed.out
+    output = capfd.readouterr()
+    assert "[WARNING]: " in output.err and "\nOrigin: more.yml:1" in output.err
+    assert "mdoe" in output.err
+    assert "site.yml: no errors found" in output.out
 
 
 def test_a_mistake_in_a_task_that_is_not_reached_is_a_warning(
@@ -103,15 +103,15 @@ def test_a_mistake_in_a_task_that_is_not_reached_is_a_warning(
 ) -> None:
     _write({"site.yml": _NEVER_REACHED})
     assert run(["play", "site.yml"]) == 0
-    printed = "".join(capfd.readouterr())
-    assert "[WARNING]: Unsupported parameters for (command) module: warn" in printed
-    assert "site.yml:4:30\n" in printed
-    assert "No filter named 'no_such_filter'" in printed
+    output = "".join(capfd.readouterr())
+    assert "[WARNING]: Unsupported parameters for (command) module: warn" in output
+    assert "site.yml:4:30\n" in output
+    assert "No filter named 'no_such_filter'" in output
 
 
 def test_strict_refuses_a_playbook_with_any_mistake(capfd: pytest.CaptureFixture[str]) -> None:
     _write({"site.yml": _NEVER_REACHED})
     assert run(["play", "--strict", "site.yml"]) == 4
-    printed = "".join(capfd.readouterr())
-    assert "Unsupported parameters for (command) module: warn\nOrigin: site.yml:4:30" in printed
-    assert "PLAY [" not in printed
+    output = "".join(capfd.readouterr())
+    assert "Unsupported parameters for (command) module: warn\nOrigin: site.yml:4:30" in output
+    assert "PLAY [" not in output

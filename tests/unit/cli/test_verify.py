@@ -1,4 +1,4 @@
-"""`provision verify` explains failures in few lines, and names the command that repairs them."""
+"""`provision verify` explains failures briefly and names the command that repairs them."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ MESSAGES = ["n2 is down in the swarm\nn2 is not reachable", "n1 has no Consul le
 def output(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> Any:
-    """Return the output of `verify` if n2 has this status and the checks fail with MESSAGES."""
+    """Return a function that runs `verify` with a given status of n2 and returns the output."""
 
     def output_of(*options: str, **status: str) -> str:
-        well = {"state": "running", "docker": "20.10", "swarm": "manager", "consul": "1.8.7"}
+        defaults = {"state": "running", "docker": "20.10", "swarm": "manager", "consul": "1.8.7"}
         nodes = [
-            NodeStatus("n1", "10.0.0.1", roles="", **well),
-            NodeStatus("n2", "10.0.0.2", roles="", **{**well, **status}),
+            NodeStatus("n1", "10.0.0.1", roles="", **defaults),
+            NodeStatus("n2", "10.0.0.2", roles="", **{**defaults, **status}),
         ]
         results = [
             CheckResult("swarm", f"check {number}", "", "failed", message, 0.1)

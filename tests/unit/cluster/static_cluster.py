@@ -1,4 +1,4 @@
-"""Create clusters of existing servers for tests. They need no machines."""
+"""Create test clusters with the static driver, so that no real machines are needed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def static_cluster(
     name: str = "lab",
     subnet: str | None = None,
 ) -> Cluster:
-    """Return a cluster with these machines, saved."""
+    """Create, save and return a cluster with the given endpoints."""
     cluster = Cluster(
         store=ClusterStore(folder, name),
         shape=shape or Shape(nodes=1, managers=1),

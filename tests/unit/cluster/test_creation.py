@@ -1,4 +1,4 @@
-"""The saved state when the creation of machines fails or commands run at the same time."""
+"""The saved state after machine creation fails or commands run concurrently."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class FailingDriver(StaticDriver):
             raise self.cleanup_error
 
 
-def attempt(cluster: Cluster) -> None:
+def prepare_and_expect_error(cluster: Cluster) -> None:
     with cluster.store.lock(), pytest.raises(ProvisionError):
         prepare(cluster, cluster.shape.specs(cluster.name), lambda machine, line: None)
 
@@ -72,7 +72,7 @@ def test_a_refused_option_leaves_an_existing_cluster_as_it_was(
     files = [cluster.store.state_file, cluster.store.inventory, cluster.store.ssh_config]
     before = [path.read_text() for path in files]
     shape = Shape(nodes=3, managers=3, image="nope:1", subnet="10.0.0.0/33")
-    attempt(dataclasses.replace(cluster, shape=shape, driver=FailingDriver(error)))
+    prepare_and_expect_error(dataclasses.replace(cluster, shape=shape, driver=FailingDriver(error)))
     assert [path.read_text() for path in files] == before
 
 
@@ -89,7 +89,7 @@ def test_the_state_of_a_failed_cluster_is_removed_if_nothing_was_created(
 ) -> None:
     cluster = static_cluster(tmp_path, {})
     cluster.store.forget_state()
-    attempt(dataclasses.replace(cluster, driver=driver))
+    prepare_and_expect_error(dataclasses.replace(cluster, driver=driver))
     assert cluster.store.state_file.exists() is is_known
 
 
@@ -101,7 +101,7 @@ def test_an_interrupt_names_the_unfinished_machines_without_waiting_for_them() -
             finished.set()
         elif name == "n2":
             finished.wait()
-            raise KeyboardInterrupt  # as Ctrl-C reaches the thread that waits for all machines
+            raise KeyboardInterrupt  # simulates Ctrl-C in the thread that waits for the machines
         else:
             booted.wait()
 
@@ -125,7 +125,7 @@ class MachinesInStates(StaticDriver):
         return Endpoint("192.0.2.1", "root")
 
 
-def test_up_tells_new_machines_from_those_that_it_only_started(tmp_path: Path) -> None:
+def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None:
     server = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1"})
     shape = Shape(nodes=3, named=(server,))
     states = {"lab-node-1": MachineState.RUNNING, "lab-node-2": MachineState.STOPPED}
@@ -171,12 +171,12 @@ def test_a_node_that_another_process_has_just_added_does_not_disappear(
     command: Callable[[Path], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster_of(tmp_path, 3)
-    locked: list[Path] = []
+    locked_paths: list[Path] = []
 
     @contextmanager
     def lock_after_another_process(path: Path, busy: Callable[[str], None]) -> Iterator[int]:
-        locked.append(path)
-        if len(locked) == 1:
+        locked_paths.append(path)
+        if len(locked_paths) == 1:
             cluster_of(tmp_path, 4)
         with file_lock(path, busy) as descriptor:
             yield descriptor
@@ -184,5 +184,5 @@ def test_a_node_that_another_process_has_just_added_does_not_disappear(
     monkeypatch.setattr("provision.machines.store.file_lock", lock_after_another_process)
     with suppress(ProvisionError):  # the nodes do not answer
         command(tmp_path)
-    assert len(locked) > 1, "the command takes no lock"
+    assert len(locked_paths) > 1, "the command takes no lock"
     assert "lab-node-4" in Cluster.open(tmp_path, "lab").endpoints

@@ -78,7 +78,7 @@ def test_servers_and_clients_accept_each_others_certificates(tmp_path: Path) -> 
     thread.join()
 
 
-def test_private_keys_are_not_in_representations() -> None:
+def test_repr_does_not_contain_private_keys() -> None:
     pair = certificates.new_authority("lab")
     assert "KEY" not in repr(pair)
 
@@ -139,7 +139,7 @@ def test_certificates_contain_all_names_of_a_machine(cluster: Cluster) -> None:
     ]
 
 
-def test_the_remaining_days_of_a_certificate() -> None:
+def test_a_certificate_reports_the_days_until_it_expires() -> None:
     pair = certificates.new_client(certificates.new_authority("lab"), "me")
     now = datetime.now(UTC)
     assert round(pair.days_left(now)) == certificates.LEAF_DAYS

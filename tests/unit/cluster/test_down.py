@@ -1,4 +1,4 @@
-"""Existing servers leave a cluster that is removed, but no cluster that has other nodes too."""
+"""`down` makes existing servers leave the swarm and Consul, unless these have foreign nodes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def member(name: str) -> dict[str, Any]:
 
 
 def commands(swarm: Sequence[str], consul: Sequence[str], identity: str = "id of server") -> str:
-    """Return the commands with which the server leaves, given the members of both clusters."""
+    """Return the commands with which the server leaves, given the swarm and Consul members."""
     info = {"LocalNodeState": "active", "ControlAvailable": True, "NodeID": identity}
     nodes = FakeNodes(
         {
@@ -33,9 +33,9 @@ def commands(swarm: Sequence[str], consul: Sequence[str], identity: str = "id of
             "/v1/agent/members": [{"Name": name} for name in consul],
         }
     )
-    leaving = leaving_commands(ClusterView(NODES, nodes), {"server"}, lambda node: "/data")
-    assert list(leaving) == ["server"]
-    return "; ".join(leaving["server"])
+    commands_by_node = leaving_commands(ClusterView(NODES, nodes), {"server"}, lambda node: "/data")
+    assert list(commands_by_node) == ["server"]
+    return "; ".join(commands_by_node["server"])
 
 
 def test_a_server_leaves_the_swarm_and_consul() -> None:

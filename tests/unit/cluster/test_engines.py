@@ -39,8 +39,10 @@ class _Engine(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    local = Endpoint("127.0.0.1", "root", cluster_address="127.0.0.1", published={ENGINE_PORT: 1})
-    cluster = static_cluster(tmp_path, {NODE: local})
+    endpoint = Endpoint(
+        "127.0.0.1", "root", cluster_address="127.0.0.1", published={ENGINE_PORT: 1}
+    )
+    cluster = static_cluster(tmp_path, {NODE: endpoint})
     docker_tls.ensure(cluster)
     return cluster
 
@@ -49,11 +51,11 @@ def cluster(tmp_path: Path) -> Cluster:
 def engine(cluster: Cluster) -> Iterator[None]:
     """Start an Engine that accepts only clients with the cluster's certificates."""
     files = docker_tls.TlsFiles.of(cluster.store)
-    trusted = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=files.authority[0])
-    trusted.verify_mode = ssl.CERT_REQUIRED
-    trusted.load_cert_chain(*files.server(NODE))
+    tls_context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=files.authority[0])
+    tls_context.verify_mode = ssl.CERT_REQUIRED
+    tls_context.load_cert_chain(*files.server(NODE))
     server = ThreadingHTTPServer(("127.0.0.1", 0), _Engine)
-    server.socket = trusted.wrap_socket(server.socket, server_side=True)
+    server.socket = tls_context.wrap_socket(server.socket, server_side=True)
     published = {ENGINE_PORT: server.server_address[1]}
     cluster.endpoints[NODE] = dataclasses.replace(cluster.endpoints[NODE], published=published)
     threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -63,22 +65,22 @@ def engine(cluster: Cluster) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("engine")
-def test_an_engine_answers_to_the_clusters_certificates(cluster: Cluster) -> None:
+def test_an_engine_accepts_the_clusters_certificates(cluster: Cluster) -> None:
     assert get_over_tls(cluster, NODE, "/version") == {"Version": "20.10.24"}
     assert engines.engine_of(cluster, NODE).version == (1, 41)
 
 
 @pytest.mark.usefixtures("engine")
-def test_refusals_of_an_engine_name_the_machine(cluster: Cluster) -> None:
-    with pytest.raises(MachineError, match="page not found") as refused:
+def test_errors_from_an_engine_name_the_machine(cluster: Cluster) -> None:
+    with pytest.raises(MachineError, match="page not found") as caught:
         get_over_tls(cluster, NODE, "/nothing")
-    assert refused.value.host == NODE
+    assert caught.value.host == NODE
 
 
 def test_an_engine_that_does_not_answer_has_a_hint(cluster: Cluster) -> None:
-    with pytest.raises(MachineError, match="cannot connect to the Docker Engine") as silent:
+    with pytest.raises(MachineError, match="cannot connect to the Docker Engine") as caught:
         get_over_tls(cluster, NODE, "/version")
-    assert f"provision machine provision {NODE}" in str(silent.value.hint)
+    assert f"provision machine provision {NODE}" in str(caught.value.hint)
 
 
 def test_a_port_behind_a_firewall_is_tried_once(

@@ -13,13 +13,13 @@ from tests.unit.fake_nodes import FakeNodes
 NODES = [Node("n1", "10.0.0.1", "manager", "server"), Node("n2", "10.0.0.2", "worker", "client")]
 
 
-def member(identity: str, name: str, **more: Any) -> dict[str, Any]:
+def member(identity: str, name: str, **fields: Any) -> dict[str, Any]:
     return {
         "ID": identity,
         "Spec": {"Role": "worker", "Availability": "active"},
         "Description": {"Hostname": name},
         "Status": {"State": "ready"},
-        **more,
+        **fields,
     }
 
 

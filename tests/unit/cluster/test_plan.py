@@ -42,7 +42,7 @@ def test_a_new_cluster_is_created() -> None:
         ({"nodes": 4, "leaders": (1, 2, 4)}, {"nodes": 3}, ["promote 3", "remove 4"]),
     ],
 )
-def test_the_order_of_changes(
+def test_a_plan_lists_its_changes_in_order(
     before: dict[str, Any], settings: dict[str, Any], expected: list[str]
 ) -> None:
     assert changes(Shape(**{"managers": 3, **before}), settings) == expected

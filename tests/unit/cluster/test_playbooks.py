@@ -31,7 +31,7 @@ PLAY = """
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """Two local hosts, whose shipped playbooks are in the test's folder."""
+    """Return a cluster of two local hosts that reads its playbooks from the test's folder."""
     inventory = tmp_path / "hosts.yml"
     inventory.write_text("all: {hosts: {one: {}, two: {}}, vars: {ansible_connection: local}}\n")
     monkeypatch.setattr(playbooks, "resource", lambda _, name: tmp_path / name)
@@ -71,7 +71,7 @@ def test_shipped_playbooks_give_every_task_a_timeout(
         playbooks.run_playbooks(cluster, ["work"], sessions=sessions)
 
 
-CARELESS = """
+OVERRIDING_PLAY = """
 - hosts: all
   gather_facts: false
   tasks:
@@ -84,7 +84,7 @@ CARELESS = """
 def test_nothing_replaces_the_variables_that_name_files_of_the_controller(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (tmp_path / "work.yml").write_text(CARELESS)
+    (tmp_path / "work.yml").write_text(OVERRIDING_PLAY)
     (tmp_path / "group_vars").mkdir()
     (tmp_path / "group_vars" / "all.yml").write_text(
         "{docker_tls_files: /cluster/tls, docker_tls_clients: clients.pem}"
@@ -101,7 +101,7 @@ def test_nothing_replaces_the_variables_that_name_files_of_the_controller(
     ("name", "copied"),
     [("clients.pem", 3), ("../../secret", 0), ("..", 0), (".", 0), ("/etc/shadow", 0), ("", 0)],
 )
-def test_role_docker_copies_authorities_of_its_own_folder_only(
+def test_the_docker_role_copies_ca_certificates_only_from_its_tls_folder(
     tmp_path: Path, name: str, copied: int
 ) -> None:
     project = Project(tmp_path)

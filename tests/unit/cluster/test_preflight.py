@@ -42,7 +42,7 @@ def warnings(store: ClusterStore, kernels: Kernels) -> list[str]:
     return lines
 
 
-def test_missing_features_of_all_nodes_are_one_warning(tmp_path: Path) -> None:
+def test_features_missing_on_all_nodes_cause_one_warning(tmp_path: Path) -> None:
     lacking = Kernels({"n1": ["ESP", "IPVS"], "n2": ["ESP", "IPVS"]})
     (warning,) = warnings(ClusterStore(tmp_path, "lab"), lacking)
     assert warning == (
@@ -81,7 +81,7 @@ def test_a_container_of_this_machine_lacks_only_what_this_machine_lacks(
     assert list(preflight.lacking_features(view, elsewhere=True).values()) == [["n2"]]
 
 
-def test_the_program_needs_no_other_module() -> None:
+def test_the_kernel_survey_runs_as_a_standalone_script() -> None:
     completed = subprocess.run(
         [sys.executable, "-S", "-E", "-"],
         input=inspect.getsource(kernel),
@@ -106,7 +106,7 @@ def test_a_kernel_with_unknown_features_causes_no_warning(tmp_path: Path) -> Non
     assert "ESP" in names and "IPVS" not in names
 
 
-def test_a_module_that_a_container_cannot_see_is_not_lacking(tmp_path: Path) -> None:
+def test_a_module_that_a_container_cannot_see_does_not_count_as_missing(tmp_path: Path) -> None:
     write(tmp_path, "proc/config.gz", "CONFIG_IP_VS=m\n# CONFIG_INET_ESP is not set\n")
     names = {feature.name for feature in kernel.missing_features(str(tmp_path), "6.1")}
     assert "ESP" in names and "IPVS" not in names

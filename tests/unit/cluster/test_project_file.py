@@ -15,7 +15,6 @@ from provision.machines.store import ClusterStore
 from provision.resources import resource
 
 SECTIONS = ("docker", "consul", "swarm")
-SET_BY_THE_SHAPE = {"consul_secure", "swarm_autolock", "swarm_drain_managers"}
 
 
 def read(folder: Path, text: str) -> Any:
@@ -58,8 +57,8 @@ def test_names_can_be_written_to_the_state_of_a_cluster(tmp_path: Path) -> None:
     (tmp_path / "provision.yaml").write_text(
         "{name: lab, release: trixie, driver: docker, servers: [root@192.0.2.1]}"
     )
-    declared = read_project_file(tmp_path)
-    names = [declared.name, declared.driver, *declared.servers, *declared.shape.values()]
+    project = read_project_file(tmp_path)
+    names = [project.name, project.driver, *project.servers, *project.shape.values()]
     assert yaml.safe_load(yaml.safe_dump(names)) == [
         "lab",
         "docker",
@@ -100,7 +99,7 @@ def test_a_folder_without_the_file_declares_nothing(tmp_path: Path) -> None:
         ("- nodes: 3", "the file must be a mapping", ""),
     ],
 )
-def test_mistakes_are_reported_with_their_place(
+def test_mistakes_are_reported_with_their_location(
     tmp_path: Path, text: str, message: str, hint: str
 ) -> None:
     with pytest.raises(DataError) as caught:

@@ -52,14 +52,14 @@ def closed_port() -> int:
         return int(listener.getsockname()[1])
 
 
-def test_a_stopped_machine_names_what_starts_it() -> None:
+def test_the_hint_for_a_stopped_machine_names_the_start_command() -> None:
     error = reach.connection_error(machine_in(MachineState.STOPPED, detail="killed: out of memory"))
     assert error is not None
     assert error.message == "web-1 is stopped (killed: out of memory)"
     assert error.hint == "run `provision machine start web-1`"
 
 
-def test_a_missing_machine_has_a_hint() -> None:
+def test_a_missing_machine_is_reported() -> None:
     error = reach.connection_error(machine_in(MachineState.ABSENT))
     assert error is not None
     assert "does not exist any more" in error.message

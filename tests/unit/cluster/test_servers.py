@@ -22,7 +22,7 @@ PATH={programs} exec /bin/sh -c "$command"
 
 @pytest.fixture
 def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder with the programs of a server that OpenSSH can log in to."""
+    """Install a fake `ssh`, and return the folder with the programs of the simulated server."""
     programs = tmp_path / "server"
     programs.mkdir()
     for name in ("cat", "sh"):
@@ -39,9 +39,9 @@ def install(path: Path, text: str) -> None:
 
 def test_a_server_needs_python(programs: Path) -> None:
     install(programs / "id", "#!/bin/sh\necho 0\n")
-    with pytest.raises(MachineError, match="the server has no Python") as refused:
+    with pytest.raises(MachineError, match="the server has no Python") as caught:
         read_servers(["ann@192.0.2.11"])
-    assert refused.value.host == "192.0.2.11"
+    assert caught.value.host == "192.0.2.11"
     install(programs / "python3", "")
     assert read_servers(["ann@192.0.2.11"])[0].options["user"] == "ann"
 
@@ -57,7 +57,7 @@ def test_a_user_other_than_root_needs_sudo_without_a_password(programs: Path) ->
 
 
 def test_a_server_of_another_cluster_is_refused(tmp_path: Path) -> None:
-    """Its Engine would get certificates that the other cluster does not accept."""
+    """The server's Engine would get certificates that the other cluster does not accept."""
     server = Named("srv1", 1001, "static", options={"address": "192.0.2.11", "port": "22"})
     other = Named("srv2", 1001, "static", options={"address": "192.0.2.12"})
     static_cluster(tmp_path, {}, Shape(nodes=0, managers=1, named=[server]), name="first")

@@ -103,7 +103,7 @@ def test_any_node_can_be_a_manager() -> None:
     assert restored == Shape.declare({"nodes": 5})
 
 
-def test_the_last_manager_stays() -> None:
+def test_the_last_manager_cannot_be_demoted() -> None:
     with pytest.raises(UsageError, match="needs a manager"):
         Shape.declare({"nodes": 1}).with_role(1, "worker")
 
@@ -144,7 +144,7 @@ def test_the_driver_chooses_the_default_release() -> None:
     assert images(declared({})) == [None, None, None]
 
 
-def test_single_nodes_may_have_another_release() -> None:
+def test_individual_nodes_may_have_another_release() -> None:
     settings = {"release": "trixie", "node_releases": {"1": "11", "lab-node-3": "bookworm"}}
     assert images(declared(settings)) == ["bullseye", "trixie", "bookworm"]
 

@@ -43,10 +43,10 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """Return a workspace with a cluster of two adopted servers."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fsync", lambda descriptor: None)  # thousands of calls take minutes
-        yield _saved(tmp_path_factory.mktemp("workspace"))
+        yield _create_workspace(tmp_path_factory.mktemp("workspace"))
 
 
-def _saved(folder: Path) -> Path:
+def _create_workspace(folder: Path) -> Path:
     endpoints = {
         name: Endpoint(f"192.0.2.{n}", "root", cluster_address=f"10.0.0.{n}", host_keys=(KEY,))
         for n, name in enumerate(("db-1", "db-2"), 1)
@@ -66,15 +66,15 @@ def _saved(folder: Path) -> Path:
 
 
 def places(value: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield every mapping and list in a document with each of its keys."""
+    """Yield a (container, key) pair for every item of a document's mappings and lists."""
     if isinstance(value, dict | list):
         for key in list(value) if isinstance(value, dict) else range(len(value)):
             yield value, key
             yield from places(value[key])
 
 
-def copied(saved: Path, workspace: Path, name: str) -> Path:
-    """Copy the workspace for a change to one file, and return that file."""
+def copy_workspace(saved: Path, workspace: Path, name: str) -> Path:
+    """Copy the workspace, and return the path of the file that the test changes."""
     shutil.copytree(saved, workspace)
     folder = workspace / "clusters" / "lab"
     if name != "imported.json":  # an imported cluster cannot be changed
@@ -91,8 +91,8 @@ def use(workspace: Path) -> None:
     for name in cluster.endpoints:
         cluster.driver.endpoint(cluster.spec, name)
     if origin.read(cluster.store) is None:
-        with Cluster.open_for_change(workspace, "lab") as changing:
-            changing.save()
+        with Cluster.open_for_change(workspace, "lab") as locked_cluster:
+            locked_cluster.save()
 
 
 @examples(200)
@@ -100,7 +100,7 @@ def use(workspace: Path) -> None:
 def test_a_changed_file_is_read_or_refused(saved: Path, name: str, data: st.DataObject) -> None:
     with tempfile.TemporaryDirectory() as folder:
         workspace = Path(folder) / "w"
-        file = copied(saved, workspace, name)
+        file = copy_workspace(saved, workspace, name)
         document = json.loads(file.read_text())
         container, key = data.draw(st.sampled_from(list(places(document))))
         if data.draw(st.booleans()):
@@ -130,10 +130,12 @@ def test_a_damaged_file_is_read_or_refused(
 ) -> None:
     with tempfile.TemporaryDirectory() as folder:
         workspace = Path(folder) / "w"
-        file = copied(saved, workspace, name)
+        file = copy_workspace(saved, workspace, name)
         content = file.read_bytes()
-        place = data.draw(st.integers(0, len(content)))
-        file.write_bytes(content[:place] + damage + content[place + data.draw(st.integers(0, 9)) :])
+        offset = data.draw(st.integers(0, len(content)))
+        file.write_bytes(
+            content[:offset] + damage + content[offset + data.draw(st.integers(0, 9)) :]
+        )
         try:
             use(workspace)
         except ProvisionError as error:
@@ -148,18 +150,18 @@ def test_inventory_groups_by_role_and_pins_host_keys() -> None:
         for spec in specs
     }
     nodes = [shape.node(spec, endpoints[spec.name].address) for spec in specs]
-    loaded = yaml.safe_load(
+    inventory = yaml.safe_load(
         inventory_text("lab", "10.9.0.0/24", nodes, endpoints, Path("/k/known_hosts"))
     )["all"]
-    assert loaded["vars"] == {
+    assert inventory["vars"] == {
         "cluster_name": "lab",
         "cluster_subnet": "10.9.0.0/24",
         "cluster_no_proxy": "localhost,127.0.0.1,::1,10.9.0.0/24",
     }
-    children = {name: list(group["hosts"]) for name, group in loaded["children"].items()}
+    children = {name: list(group["hosts"]) for name, group in inventory["children"].items()}
     assert children["swarm_managers"] == children["consul_servers"] == [n.name for n in nodes[:3]]
     assert children["swarm_workers"] == children["consul_clients"] == ["lab-node-4"]
-    host = loaded["hosts"]["lab-node-1"]
+    host = inventory["hosts"]["lab-node-1"]
     assert host["ansible_host"] == host["cluster_address"] == "10.9.0.1"
     assert host["ansible_ssh_private_key_file"] == "/k/id"
     assert 'UserKnownHostsFile="/k/known_hosts"' in host["ansible_ssh_common_args"]
@@ -172,8 +174,8 @@ def test_servers_outside_the_subnet_are_reached_without_a_proxy() -> None:
     nodes = [shape.node(s, a) for s, a in zip(shape.specs("lab"), addresses, strict=True)]
     endpoints = {node.name: Endpoint(node.address, "root") for node in nodes}
     text = inventory_text("lab", "10.9.0.0/24", nodes, endpoints, Path("/k/known_hosts"))
-    direct = yaml.safe_load(text)["all"]["vars"]["cluster_no_proxy"]
-    assert direct == "localhost,127.0.0.1,::1,10.9.0.0/24,192.0.2.7,db.example.com"
+    no_proxy = yaml.safe_load(text)["all"]["vars"]["cluster_no_proxy"]
+    assert no_proxy == "localhost,127.0.0.1,::1,10.9.0.0/24,192.0.2.7,db.example.com"
 
 
 def test_the_gossip_key_is_created_once() -> None:

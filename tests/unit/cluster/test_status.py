@@ -10,7 +10,7 @@ from provision.cluster.status import CheckStatus, Explanations, NodeStatus, Stat
 from provision.verify.checks.base import CLUSTER, Finding
 from tests.unit.cluster.static_cluster import static_cluster
 
-WELL = {"state": "running", "docker": "20.10.24", "swarm": "manager", "consul": "1.8.7 server"}
+HEALTHY = {"state": "running", "docker": "20.10.24", "swarm": "manager", "consul": "1.8.7 server"}
 
 
 @pytest.mark.parametrize(
@@ -33,8 +33,8 @@ def test_each_state_of_a_node_has_one_command_that_repairs_it(
     tmp_path: Path, node: dict[str, str], command: str
 ) -> None:
     rows = [
-        NodeStatus("n1", "10.0.0.1", roles="manager", **WELL),
-        NodeStatus("n2", "10.0.0.2", roles="manager", **{**WELL, **node}),
+        NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY),
+        NodeStatus("n2", "10.0.0.2", roles="manager", **{**HEALTHY, **node}),
     ]
     checks = [CheckStatus("swarm.nodes", "all are ready", [Finding("n2", "is down")])]
     repair = Status(static_cluster(tmp_path, {}), rows, checks, []).repair
@@ -43,7 +43,7 @@ def test_each_state_of_a_node_has_one_command_that_repairs_it(
 
 
 def test_a_healthy_cluster_needs_no_repair(tmp_path: Path) -> None:
-    rows = [NodeStatus("n1", "10.0.0.1", roles="manager", **WELL)]
+    rows = [NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY)]
     assert Status(static_cluster(tmp_path, {}), rows, [], []).repair is None
 
 
@@ -61,8 +61,8 @@ def test_a_healthy_cluster_needs_no_repair(tmp_path: Path) -> None:
 )
 def test_the_fault_of_a_node_explains_its_failed_checks(state: dict[str, str], fault: str) -> None:
     nodes = [
-        NodeStatus("n1", "10.0.0.1", roles="manager", **WELL),
-        NodeStatus("n2", "10.0.0.2", roles="manager", **{**WELL, **state}),
+        NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY),
+        NodeStatus("n2", "10.0.0.2", roles="manager", **{**HEALTHY, **state}),
     ]
     explanations = Explanations(nodes)
     assert explanations.unexplained("swarm", ["n2 is down", "n2 is unreachable"]) == []
@@ -71,7 +71,7 @@ def test_the_fault_of_a_node_explains_its_failed_checks(state: dict[str, str], f
 
 
 def test_a_fault_of_docker_does_not_explain_findings_about_consul() -> None:
-    node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**WELL, "docker": "no answer"})
+    node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**HEALTHY, "docker": "no answer"})
     assert Explanations([node]).unexplained("consul", ["n1 is ill"]) == ["n1 is ill"]
 
 
@@ -79,21 +79,21 @@ def test_a_fault_of_docker_does_not_explain_findings_about_consul() -> None:
     "state", [{"swarm": "inactive", "consul": "no answer"}, {"consul": "not installed"}]
 )
 def test_an_open_engine_is_reported_even_if_the_node_is_new(state: dict[str, str]) -> None:
-    node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**WELL, **state})
+    node = NodeStatus("n1", "10.0.0.1", roles="manager", **{**HEALTHY, **state})
     finding = ["n1 gives root access to everyone who can connect to Docker's port 2376"]
     assert Explanations([node]).unexplained("docker", finding) == finding
 
 
 def test_only_faults_of_all_nodes_explain_findings_about_the_cluster() -> None:
-    well = NodeStatus("n1", "10.0.0.1", roles="manager", **WELL)
-    stopped = NodeStatus("n2", "10.0.0.2", "stopped", roles="manager")
+    healthy_node = NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY)
+    stopped_node = NodeStatus("n2", "10.0.0.2", "stopped", roles="manager")
     finding = [f"{CLUSTER} has no leader"]
-    assert Explanations([stopped]).unexplained("consul", finding) == []
-    assert Explanations([well, stopped]).unexplained("consul", finding) == finding
+    assert Explanations([stopped_node]).unexplained("consul", finding) == []
+    assert Explanations([healthy_node, stopped_node]).unexplained("consul", finding) == finding
 
 
 def test_equal_findings_of_several_checks_are_shown_once() -> None:
-    explanations = Explanations([NodeStatus("n1", "10.0.0.1", roles="manager", **WELL)])
+    explanations = Explanations([NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY)])
     finding = [f"{CLUSTER} has no leader"]
     assert explanations.unexplained("consul", finding) == finding
     assert explanations.unexplained("consul", finding) == []

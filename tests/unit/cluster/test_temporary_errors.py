@@ -1,4 +1,4 @@
-"""Requests are repeated after temporary errors, such as elections and busy nodes."""
+"""Requests are retried after temporary errors, such as elections and busy nodes."""
 
 from __future__ import annotations
 
@@ -47,32 +47,32 @@ def test_no_answer_does_not_count_as_drained() -> None:
     assert _pending_moves(view(response([])), NODE, "id", {}) == []
 
 
-def test_a_rotation_of_the_ca_outlasts_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
-    issued = {"CertIssuerPublicKey": "k", "CertIssuerSubject": "s", "TrustRoot": "r"}
-    node = {"Description": {"Hostname": "n1", "TLSInfo": issued}}
-    responses = (NO_LEADER, response({"TLSInfo": issued}), response([node]))
+def test_a_ca_rotation_survives_a_leader_election(monkeypatch: pytest.MonkeyPatch) -> None:
+    tls_info = {"CertIssuerPublicKey": "k", "CertIssuerSubject": "s", "TrustRoot": "r"}
+    node = {"Description": {"Hostname": "n1", "TLSInfo": tls_info}}
+    responses = (NO_LEADER, response({"TLSInfo": tls_info}), response([node]))
     lines: list[str] = []
-    work: Any = SimpleNamespace(view=view(*responses), progress=lines.append)
-    credentials._wait_for_certificates(work, NODE)
+    operation: Any = SimpleNamespace(view=view(*responses), progress=lines.append)
+    credentials._wait_for_certificates(operation, NODE)
     assert lines == ["1 of 1 nodes have a certificate of the new CA"]
     monkeypatch.setattr(credentials, "ROTATION_TIMEOUT", 0.0)
     with pytest.raises(NoAnswer, match="has no swarm leader"):
-        work = SimpleNamespace(view=view(NO_LEADER), progress=lines.append)
-        credentials._wait_for_certificates(work, NODE)
+        operation = SimpleNamespace(view=view(NO_LEADER), progress=lines.append)
+        credentials._wait_for_certificates(operation, NODE)
 
 
-def test_requests_for_the_keyring_are_repeated_if_a_node_is_busy() -> None:
+def test_keyring_requests_are_retried_if_a_node_is_busy() -> None:
     incomplete = response("List keys error: 3/4 nodes reported success", 500)
     complete = response([{"Keys": {"k": 4}, "NumNodes": 4}])
-    work: Any = SimpleNamespace(view=view(incomplete, complete))
-    assert rotate._keys(work, NODE, everywhere=True) == {"k"}
+    operation: Any = SimpleNamespace(view=view(incomplete, complete))
+    assert rotate._keys(operation, NODE, everywhere=True) == {"k"}
 
 
-def test_refused_requests_are_not_repeated() -> None:
+def test_refused_requests_are_not_retried() -> None:
     nodes = Sequence(response("Permission denied", 403))
-    work: Any = SimpleNamespace(view=ClusterView([NODE], nodes))
+    operation: Any = SimpleNamespace(view=ClusterView([NODE], nodes))
     with pytest.raises(NoAnswer, match="Permission denied"):
-        rotate._keys(work, NODE)
+        rotate._keys(operation, NODE)
     assert len(nodes.requests) == 1
 
 
@@ -81,7 +81,7 @@ def test_an_agent_that_has_just_started_does_not_know_its_tokens_yet() -> None:
     assert not _version_error(view(response({"Config": {"Version": "1.8.7"}})), NODE)
 
 
-def test_an_error_of_consul_does_not_count_as_keys() -> None:
+def test_a_consul_error_is_not_mistaken_for_a_list_of_keys() -> None:
     writer: Any = SimpleNamespace(node=NODE, _prefix="p/", _acknowledged={1, 2})
     with pytest.raises(NoAnswer, match="has no Consul leader"):
         KvWriter.lost(writer, view(response("No cluster leader", 500)), NODE)

@@ -1,4 +1,4 @@
-"""The search for the state folder, and the refusal of folders that are not trusted."""
+"""Find the state folder, and refuse folders that are not trusted."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OTHER_USER = 12345
 
 @pytest.fixture(autouse=True)
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Change to a folder below one that has a state folder."""
+    """Change to a folder whose parent contains a state folder."""
     folder = tmp_path / "project"
     folder.mkdir()
     (tmp_path / ".provision").mkdir(mode=0o755)
@@ -28,7 +28,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
-def test_the_nearest_folder_upwards_is_used(tmp_path: Path, project: Path) -> None:
+def test_the_nearest_state_folder_is_used(tmp_path: Path, project: Path) -> None:
     assert workspace() == tmp_path / ".provision"
     (project / ".provision").mkdir()
     assert workspace() == project / ".provision"
@@ -53,24 +53,22 @@ def test_clusters_of_other_folders_are_found_by_name(
 def test_a_folder_of_another_user_is_refused(
     tmp_path: Path, project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    planted = tmp_path / ".provision"
+    untrusted_folder = tmp_path / ".provision"
     monkeypatch.setattr(os, "geteuid", lambda: OTHER_USER)
-    with pytest.raises(
-        UsageError, match=r"not trusted: it belongs to \w+, not to 12345"
-    ) as refused:
+    with pytest.raises(UsageError, match=r"not trusted: it belongs to \w+, not to 12345") as caught:
         workspace()
-    assert "`mkdir .provision`" in str(refused.value.hint)
-    assert f"`export PROVISION_DIR={planted}`" in str(refused.value.hint)
-    monkeypatch.setenv("PROVISION_DIR", str(planted))
-    assert workspace() == planted
+    assert "`mkdir .provision`" in str(caught.value.hint)
+    assert f"`export PROVISION_DIR={untrusted_folder}`" in str(caught.value.hint)
+    monkeypatch.setenv("PROVISION_DIR", str(untrusted_folder))
+    assert workspace() == untrusted_folder
 
 
 def test_root_uses_the_folder_of_the_user_who_called_sudo(
     project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    information = os.stat_result((0o40755, 1, 1, 2, OTHER_USER, OTHER_USER, 0, 0, 0, 0))
+    stat_result = os.stat_result((0o40755, 1, 1, 2, OTHER_USER, OTHER_USER, 0, 0, 0, 0))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    monkeypatch.setattr(Path, "stat", lambda path, **options: information)
+    monkeypatch.setattr(Path, "stat", lambda path, **options: stat_result)
     with pytest.raises(UsageError, match="belongs to 12345"):
         workspace()
     monkeypatch.setenv("SUDO_UID", str(OTHER_USER))
@@ -80,12 +78,12 @@ def test_root_uses_the_folder_of_the_user_who_called_sudo(
 @pytest.mark.parametrize("mode", [0o777, 0o1777, 0o757])
 def test_a_folder_that_everybody_can_write_to_is_refused(tmp_path: Path, mode: int) -> None:
     (tmp_path / ".provision").chmod(mode)
-    with pytest.raises(UsageError, match="other users can write to it") as refused:
+    with pytest.raises(UsageError, match="other users can write to it") as caught:
         workspace()
-    assert f"`chmod go-w {tmp_path}/.provision`" in str(refused.value.hint)
+    assert f"`chmod go-w {tmp_path}/.provision`" in str(caught.value.hint)
 
 
-def test_a_group_may_write_only_if_it_is_the_owners_alone(
+def test_a_group_may_write_only_if_the_owner_is_its_only_member(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder = tmp_path / ".provision"

@@ -1,4 +1,4 @@
-"""Load compose files from strings, with the files next to them in a dict."""
+"""Load compose files from strings. A dict provides the files that they refer to."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from provision.errors import DataError
 
 
 def load(*texts, files=None, variables=None, name="st"):
-    """Return the stack of these files. They are named c1.yml and so on, in /srv/app."""
+    """Load a stack from the texts, as the files c1.yml, c2.yml, and so on in /srv/app."""
 
     def read(path, at):
         if path not in (files or {}):
@@ -18,17 +18,17 @@ def load(*texts, files=None, variables=None, name="st"):
     return load_stack(name, sources, variables or {})
 
 
-def service(text, **more):
+def service(text, **options):
     """Return the Spec of a file's only service."""
-    (spec,) = load(text, **more).services
+    (spec,) = load(text, **options).services
     return spec
 
 
-def web(body, **more):
+def web(body, **options):
     """Return the Spec of a service that has an image and this YAML (one line, flow style)."""
-    return service("services: {web: {image: i, %s}}" % body, **more)  # noqa: UP031
+    return service("services: {web: {image: i, %s}}" % body, **options)  # noqa: UP031
 
 
-def container(body, **more):
-    """Return the ContainerSpec of such a service."""
-    return web(body, **more)["TaskTemplate"]["ContainerSpec"]
+def container(body, **options):
+    """Return the ContainerSpec of the service that `web` builds from this YAML."""
+    return web(body, **options)["TaskTemplate"]["ContainerSpec"]

@@ -63,12 +63,12 @@ def test_there_is_one_warning_per_variable_without_value():
 @given(st.text())
 def test_any_text_is_accepted_or_refused(text):
     try:
-        filled = fill(text, A="x")
+        result = fill(text, A="x")
     except DataError as error:
         assert "$" in text
         assert error.at == AT
     else:
-        assert "$" in text or filled == text
+        assert "$" in text or result == text
 
 
 @given(st.text(alphabet=st.characters(blacklist_characters="$")), st.text())

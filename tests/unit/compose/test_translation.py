@@ -11,7 +11,7 @@ from .support import container, load, service, web
 STACK = {"com.docker.stack.namespace": "st"}
 
 
-def test_a_minimal_service():
+def test_a_minimal_service_gets_the_defaults():
     stack = load("services: {web: {image: nginx}}")
     (spec,) = stack.services
     assert spec["Name"] == "st_web"
@@ -99,7 +99,7 @@ def test_a_minimal_service():
         ),
     ],
 )
-def test_container_settings(body, key, expected):
+def test_container_settings_are_translated(body, key, expected):
     assert container(body, variables={"HERE": "yes"})[key] == expected
 
 
@@ -154,7 +154,7 @@ def test_container_settings(body, key, expected):
         ),
     ],
 )
-def test_deploy_settings(deploy, path, expected):
+def test_deploy_settings_are_translated(deploy, path, expected):
     value = web(f"deploy: {{{deploy}}}")
     for key in path.split("."):
         value = value[key]
@@ -170,13 +170,13 @@ def test_deploy_settings(deploy, path, expected):
         ("{target: 80, published: '8080', mode: host}", [(8080, 80, "tcp", "host")]),
     ],
 )
-def test_ports(entry, expected):
+def test_short_and_long_port_forms_are_translated(entry, expected):
     ports = web(f"ports: [{entry}]")["EndpointSpec"]["Ports"]
     keys = ("PublishedPort", "TargetPort", "Protocol", "PublishMode")
     assert [tuple(port.get(key) for key in keys) for port in ports] == expected
 
 
-def test_own_and_external_networks_and_volumes():
+def test_external_networks_and_volumes_get_no_stack_prefix():
     text = """
 services:
   web: {image: i, networks: {front: {aliases: [w]}, old: }, volumes: ["data:/d", "mine:/m"]}
@@ -200,14 +200,14 @@ volumes:
         {"Target": "legacy", "Aliases": ["web"]},
         {"Target": "st_front", "Aliases": ["w", "web"]},
     ]
-    data, mine = task["ContainerSpec"]["Mounts"]
+    data, external_mount = task["ContainerSpec"]["Mounts"]
     assert data["Source"] == "st_data"
     assert data["VolumeOptions"]["DriverConfig"] == {"Name": "local", "Options": {"type": "none"}}
     assert data["VolumeOptions"]["Labels"] == {"a": "b", **STACK}
-    assert mine == {"Type": "volume", "Target": "/m", "Source": "theirs"}
+    assert external_mount == {"Type": "volume", "Target": "/m", "Source": "theirs"}
 
 
-STORED = """
+SECRET_AND_CONFIG = """
 services: {web: {image: i, secrets: [pw], configs: [{source: conf, target: /etc/c, mode: 0440}]}}
 secrets: {pw: {file: ./pw.txt}}
 configs: {conf: {content: "a $${b}"}}
@@ -215,15 +215,15 @@ configs: {conf: {content: "a $${b}"}}
 
 
 def test_secrets_and_configs_are_named_after_their_content():
-    first = load(STORED, files={"/srv/app/pw.txt": b"one"})
-    again = load(STORED, files={"/srv/app/pw.txt": b"one"})
-    other = load(STORED, files={"/srv/app/pw.txt": b"two"})
+    first = load(SECRET_AND_CONFIG, files={"/srv/app/pw.txt": b"one"})
+    again = load(SECRET_AND_CONFIG, files={"/srv/app/pw.txt": b"one"})
+    other = load(SECRET_AND_CONFIG, files={"/srv/app/pw.txt": b"two"})
     assert first.data() == again.data()
     assert first.configs == other.configs
-    (secret,), (changed,) = first.secrets, other.secrets
+    (secret,), (changed_secret,) = first.secrets, other.secrets
     assert base64.b64decode(secret["body"]["Data"]) == b"one"
     assert secret["name"].startswith("st_pw-")
-    assert secret["name"] != changed["name"]
+    assert secret["name"] != changed_secret["name"]
     spec = first.services[0]["TaskTemplate"]["ContainerSpec"]
     assert spec["Secrets"] == [
         {
@@ -237,13 +237,13 @@ def test_secrets_and_configs_are_named_after_their_content():
     assert "one" not in repr(first)
 
 
-def test_long_names_of_secrets_are_cut():
+def test_long_secret_names_are_truncated():
     key = "k" * 80
     stack = load(f"services: {{a: {{image: i}}}}\nsecrets: {{{key}: {{content: x}}}}")
     assert len(stack.secrets[0]["name"]) == 64
 
 
-def test_secrets_with_a_name_from_the_environment_and_external_ones():
+def test_a_secret_can_be_named_external_or_read_from_the_environment():
     text = """
 services: {web: {image: i, secrets: [fixed, variable, old]}}
 secrets: {fixed: {content: x, name: exactly}, variable: {environment: PW}, old: {external: true}}
@@ -277,7 +277,7 @@ services:
     deploy: {replicas: 1, placement: {constraints: [x == 1]}}
   db: {image: d}
 """
-    over = """
+    override = """
 services:
   web:
     image: b
@@ -287,7 +287,7 @@ services:
     volumes: [/other:/d]
     deploy: {replicas: 2, placement: {constraints: [y == 1]}}
 """
-    web_spec, db = load(base, over).services
+    web_spec, db = load(base, override).services
     container_spec = web_spec["TaskTemplate"]["ContainerSpec"]
     assert container_spec["Image"] == "b"
     assert container_spec["Args"] == ["three"]
@@ -300,7 +300,7 @@ services:
     assert db["Name"] == "st_db"
 
 
-def test_anchors_extensions_and_versions():
+def test_anchors_extensions_and_a_version_are_accepted():
     text = """
 version: "3.9"
 x-common: &common {image: "i:${TAG:-1}", x-note: 1}

@@ -48,10 +48,10 @@ def test_the_level_with_the_highest_precedence_wins(chosen: set[int]) -> None:
         host = inventory.hosts["h"]
         labels = [label for label, layer in inventory.layers(host) if "v" in layer]
         assert len(labels) == len(chosen)
-        wanted = LEVELS[max(chosen)][1].rstrip()
+        winning_text = LEVELS[max(chosen)][1].rstrip()
         assert inventory.variables(host)["v"] in (
-            wanted.rpartition("=")[2],
-            wanted.removeprefix("v: "),
+            winning_text.rpartition("=")[2],
+            winning_text.removeprefix("v: "),
             "host file",
         )
         assert (inventory.variables(host)["v"] == "host file") == (max(chosen) == 9)
@@ -66,7 +66,7 @@ def test_groups_merge_by_depth_then_priority_then_name(tmp_path: Path) -> None:
     )
     inventory = load_inventory([str(path)])
     variables = inventory.variables(inventory.hosts["h"])
-    # b lies deeper than a (below z), so it wins in spite of a's priority.
+    # Group b is a child of z and so is deeper than group a. It wins despite a's priority.
     assert (variables["v"], variables["w"], variables["u"]) == ("b", "b", "z")
     assert "ansible_group_priority" not in variables
 
@@ -95,9 +95,9 @@ def test_encrypted_variable_files_need_the_password(tmp_path: Path) -> None:
     (tmp_path / "hosts").write_text("h\n")
     inventory = load_inventory([str(tmp_path / "hosts")], vault=vault)
     assert inventory.variables(inventory.hosts["h"]) == {"secret": 1}
-    locked = load_inventory([str(tmp_path / "hosts")])
+    locked_inventory = load_inventory([str(tmp_path / "hosts")])
     with pytest.raises(InventoryError, match="no vault password was given") as caught:
-        locked.variables(locked.hosts["h"])
+        locked_inventory.variables(locked_inventory.hosts["h"])
     assert str(tmp_path / "group_vars/all.yml") in str(caught.value.at)
 
 

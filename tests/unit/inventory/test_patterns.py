@@ -73,9 +73,9 @@ def test_strict_matching_reports_unknown_names(inventory: Inventory) -> None:
 
 
 def test_limit_accepts_patterns_and_files(inventory: Inventory, tmp_path: Path) -> None:
-    listed = tmp_path / "retry"
-    listed.write_text("web1\ndb1\n")
-    assert inventory.limit(f"@{listed}") == {"web1", "db1"}
+    limit_file = tmp_path / "retry"
+    limit_file.write_text("web1\ndb1\n")
+    assert inventory.limit(f"@{limit_file}") == {"web1", "db1"}
     assert inventory.limit("web:!web1") == {"web2", "web3"}
     with pytest.raises(InventoryError, match="'nope' is neither"):
         inventory.limit("web1,nope")

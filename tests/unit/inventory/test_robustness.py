@@ -105,7 +105,7 @@ VARIABLES = "a: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  6162\nb: !unsafe '{{ x 
 @examples(300)
 @given(st.data())
 def test_damaged_inventories_are_read_or_reported(data: st.DataObject) -> None:
-    """Changed files and whole lines in other places give hosts or an error."""
+    """Files with changed bytes or inserted lines produce either hosts or an error."""
     with tempfile.TemporaryDirectory() as folder:
         files = {
             "hosts.ini": INI,
@@ -122,12 +122,12 @@ def test_damaged_inventories_are_read_or_reported(data: st.DataObject) -> None:
                 )
                 lines.insert(data.draw(st.integers(0, len(lines))), line)
             content = "".join(lines).encode()
-            place = data.draw(st.integers(0, len(content)))
+            offset = data.draw(st.integers(0, len(content)))
             damage = data.draw(
                 st.binary(max_size=2) | st.sampled_from([b"", b"[", b"'", b": ", b"*"])
             )
-            cut = place + data.draw(st.integers(0, 3))
-            (Path(folder) / path).write_bytes(content[:place] + damage + content[cut:])
+            end = offset + data.draw(st.integers(0, 3))
+            (Path(folder) / path).write_bytes(content[:offset] + damage + content[end:])
         vault = Vault({"default": "x"})
 
         def use() -> None:

@@ -203,7 +203,7 @@ def test_a_missing_source_is_an_error(tmp_path: Path) -> None:
         load_inventory([str(tmp_path / "nope")])
 
 
-def test_list_and_graph_have_ansibles_shape(tmp_path: Path) -> None:
+def test_list_and_graph_match_ansibles_format(tmp_path: Path) -> None:
     inventory = ini(tmp_path, "lone\n[web]\nw1 x=1\n[prod:children]\nweb\n")
     assert as_list(inventory) == {
         "_meta": {"hostvars": {"w1": {"x": 1}}},

@@ -13,18 +13,18 @@ from tests.examples import examples
 
 @examples(15)
 @given(st.text(), st.text(min_size=1).filter(lambda text: text.isprintable()))
-def test_decrypting_returns_the_encrypted_text(text: str, password: str) -> None:
+def test_decrypting_returns_the_original_text(text: str, password: str) -> None:
     vault = Vault({"default": password})
     assert vault.decrypt(vault.encrypt(text)) == text
 
 
 def test_the_vault_id_is_in_the_header() -> None:
     vault = Vault({"default": "one", "prod": "two"})
-    sealed = vault.encrypt("x", "prod")
-    assert sealed.startswith("$ANSIBLE_VAULT;1.2;AES256;prod\n")
-    assert Vault({"other": "two"}).decrypt(sealed) == "x"
+    ciphertext = vault.encrypt("x", "prod")
+    assert ciphertext.startswith("$ANSIBLE_VAULT;1.2;AES256;prod\n")
+    assert Vault({"other": "two"}).decrypt(ciphertext) == "x"
     with pytest.raises(DataError, match="no vault password decrypts"):
-        Vault({"prod": "one"}).decrypt(sealed)
+        Vault({"prod": "one"}).decrypt(ciphertext)
 
 
 @examples(100)
@@ -35,17 +35,17 @@ def test_damaged_text_is_an_error(text: str) -> None:
             Vault({"default": "x"}).decrypt(damaged)
 
 
-SEALED = Vault({"default": "x"}).encrypt("a: secret")
+CIPHERTEXT = Vault({"default": "x"}).encrypt("a: secret")
 
 
 @examples(100)
-@given(st.integers(0, len(SEALED)), st.binary(max_size=3), st.integers(0, 3))
+@given(st.integers(0, len(CIPHERTEXT)), st.binary(max_size=3), st.integers(0, 3))
 def test_changed_text_is_never_decrypted_to_other_text(
     place: int, damage: bytes, lost: int
 ) -> None:
-    changed = SEALED.encode()[:place] + damage + SEALED.encode()[place + lost :]
+    damaged_ciphertext = CIPHERTEXT.encode()[:place] + damage + CIPHERTEXT.encode()[place + lost :]
     try:
-        assert Vault({"default": "x"}).decrypt(changed) == "a: secret"
+        assert Vault({"default": "x"}).decrypt(damaged_ciphertext) == "a: secret"
     except DataError as error:
         assert error.render()
 

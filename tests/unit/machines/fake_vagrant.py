@@ -1,4 +1,4 @@
-"""Scripts that replace Vagrant and the commands of hypervisors.
+"""Scripts that replace Vagrant and the hypervisors' commands.
 
 Unit tests cannot create VMs; `make test-vm` tests the real commands. The scripts record their
 calls, and read their answers from a file.
@@ -30,7 +30,7 @@ sys.exit(1)
 
 
 class Fakes:
-    """Fake commands in a folder, which is the only one in the PATH."""
+    """Fake commands in a folder that tests use as the whole PATH."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -47,9 +47,9 @@ class Fakes:
     ) -> None:
         """Set the answer to command lines with a prefix. The longest matching prefix wins."""
         self._answers[prefix] = {"out": out, "err": err, "code": code, "sleep": sleep}
-        new = self.folder / "answers.new"
-        new.write_text(json.dumps(self._answers))
-        new.replace(self.folder / "answers.json")
+        temporary_file = self.folder / "answers.new"
+        temporary_file.write_text(json.dumps(self._answers))
+        temporary_file.replace(self.folder / "answers.json")
 
     def calls(self, command: str) -> list[list[str]]:
         """Return the arguments of each call of a command, in order."""

@@ -11,7 +11,7 @@ from provision.machines.baked_image import BASE, KEPT_IMAGES, node_images, remov
 
 
 class FakeEngine:
-    """An Engine with the given images and containers. None is an image that was just removed."""
+    """An Engine with the given images and containers. None marks a just-removed image."""
 
     def __init__(self, images: dict[str, Any], containers: list[dict[str, Any]]) -> None:
         self._images = images

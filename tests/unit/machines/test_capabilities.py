@@ -29,14 +29,14 @@ def test_missing_capabilities_are_named() -> None:
     assert capabilities.missing(0x1FFFFFFFFFF) == []
 
 
-def test_bounding_mask_of_a_status_file() -> None:
+def test_the_bounding_mask_is_read_from_a_status_file() -> None:
     assert capabilities.bounding_mask("Name:\tx\nCapBnd:\t000001fffeffffff\n") == 0x1FFFEFFFFFF
     with pytest.raises(ValueError, match="CapBnd"):
         capabilities.bounding_mask("Name:\tx\n")
 
 
-def test_the_own_mask_is_used_if_the_daemon_is_not_visible(tmp_path: Path) -> None:
-    stale = tmp_path / "docker.pid"
-    stale.write_text("999999999\n")
+def test_the_mask_of_this_process_is_used_if_the_daemon_is_not_visible(tmp_path: Path) -> None:
+    stale_pid_file = tmp_path / "docker.pid"
+    stale_pid_file.write_text("999999999\n")
     own_mask = capabilities.bounding_mask(Path("/proc/self/status").read_text())
-    assert capabilities.engine_bounding_mask([tmp_path / "none", stale]) == own_mask
+    assert capabilities.engine_bounding_mask([tmp_path / "none", stale_pid_file]) == own_mask

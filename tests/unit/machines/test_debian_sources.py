@@ -38,7 +38,7 @@ def write(apt: Path, name: str, text: str) -> None:
     path.write_text(text)
 
 
-def test_deb822_file_with_several_suites(tmp_path: Path) -> None:
+def test_the_mirror_is_found_in_a_deb822_file_with_several_suites(tmp_path: Path) -> None:
     keyring = tmp_path / "debian-archive-keyring.gpg"
     keyring.write_bytes(b"")
     write(tmp_path, "sources.list.d/debian.sources", DEB822.format(keyring=keyring))
@@ -52,7 +52,7 @@ def test_deb822_file_with_several_suites(tmp_path: Path) -> None:
     )
 
 
-def test_one_line_entries(tmp_path: Path) -> None:
+def test_the_mirror_is_found_among_one_line_entries(tmp_path: Path) -> None:
     write(
         tmp_path,
         "sources.list",
@@ -102,12 +102,12 @@ def test_a_mirror_list_is_replaced_with_its_first_mirror(tmp_path: Path) -> None
     assert [source.uri for source in read_sources(tmp_path)] == ["http://near.example/debian"]
 
 
-def test_signed_by_of_a_one_line_entry() -> None:
+def test_signed_by_is_read_from_a_one_line_entry() -> None:
     (source,) = parse_list('deb [signed-by="/k/debian-archive-keyring.gpg"] http://m x main')
     assert source == Source("http://m", ("x",), ("main",), "/k/debian-archive-keyring.gpg")
 
 
-def test_apt_without_sources(tmp_path: Path) -> None:
+def test_apt_without_sources_has_no_mirror(tmp_path: Path) -> None:
     assert host_mirror("bookworm", tmp_path / "nowhere") is None
 
 

@@ -16,7 +16,7 @@ MIRROR = Mirror(("deb http://mirror.example/debian bookworm main",), None)
 
 
 class FakeImport:
-    """Read a tar like an import into Docker, and record discarded results."""
+    """Read a tar archive as `docker import` does, and record discarded results."""
 
     def __init__(self) -> None:
         self.discarded: list[bytes] = []
@@ -61,9 +61,9 @@ def test_the_tar_is_passed_on_and_steps_are_reported(script: Path) -> None:
 def test_an_image_from_an_incomplete_tar_is_discarded(script: Path) -> None:
     script.write_text("#!/bin/sh\nprintf half\necho 'E: no space left' >&2\nexit 7\n")
     fake_import = FakeImport()
-    with pytest.raises(MachineError, match="exit code 7") as failed:
+    with pytest.raises(MachineError, match="exit code 7") as caught:
         fake_import.run()
-    assert "E: no space left" in (failed.value.hint or "")
+    assert "E: no space left" in (caught.value.hint or "")
     assert fake_import.discarded == [b"half"]
 
 
@@ -78,12 +78,12 @@ def test_an_image_from_an_incomplete_tar_is_discarded(script: Path) -> None:
 )
 def test_the_hint_begins_with_the_remedy(script: Path, line: str, remedy: str) -> None:
     script.write_text(f"#!/bin/sh\necho '{line}' >&2\nexit 1\n")
-    with pytest.raises(MachineError) as failed:
+    with pytest.raises(MachineError) as caught:
         FakeImport().run()
-    assert (failed.value.hint or "").startswith(remedy)
+    assert (caught.value.hint or "").startswith(remedy)
 
 
-def test_an_error_of_mmdebstrap_has_priority_over_an_error_of_the_import(script: Path) -> None:
+def test_an_mmdebstrap_error_takes_precedence_over_an_import_error(script: Path) -> None:
     script.write_text("#!/bin/sh\nprintf half\nexit 7\n")
     with pytest.raises(MachineError, match="exit code 7"):
         FakeImport().run(fail=True)

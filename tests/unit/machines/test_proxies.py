@@ -1,4 +1,4 @@
-"""The proxies that nodes use. No command line and no image contains their passwords."""
+"""The proxies that nodes use. Their passwords never appear in command lines or images."""
 
 from __future__ import annotations
 
@@ -48,12 +48,12 @@ def test_proxies_come_from_the_environment(
 
 
 def test_a_proxy_of_apt_with_a_password_is_not_written_to_images(apt: Path) -> None:
-    direct = 'Acquire::http::Proxy::mirror.example "DIRECT"'
-    apt.write_text(f'Acquire "";\nAcquire::http::Proxy "{SHARED}";\n{direct};\n')
-    assert proxies.apt_options() == [f'Acquire::http::Proxy "{SHARED}"', direct]
+    direct_option = 'Acquire::http::Proxy::mirror.example "DIRECT"'
+    apt.write_text(f'Acquire "";\nAcquire::http::Proxy "{SHARED}";\n{direct_option};\n')
+    assert proxies.apt_options() == [f'Acquire::http::Proxy "{SHARED}"', direct_option]
     assert proxies.download_proxies({}) is None
-    apt.write_text(f'Acquire::http::Proxy "{PRIVATE}";\n{direct};\n')
-    assert proxies.apt_options() == [direct]
+    apt.write_text(f'Acquire::http::Proxy "{PRIVATE}";\n{direct_option};\n')
+    assert proxies.apt_options() == [direct_option]
     assert proxies.download_proxies({}) == {"http_proxy": PRIVATE, "https_proxy": PRIVATE}
     assert proxies.download_proxies({"https_proxy": SHARED}) == {"https_proxy": SHARED}
 

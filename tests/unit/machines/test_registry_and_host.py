@@ -33,9 +33,9 @@ class FakeDriver:
 
 @pytest.fixture
 def third_party(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    point = EntryPoint("fake", f"{__name__}:FakeDriver", registry.GROUP)
+    entry_point = EntryPoint("fake", f"{__name__}:FakeDriver", registry.GROUP)
     monkeypatch.setattr(EntryPoint, "load", lambda self: FakeDriver)
-    monkeypatch.setattr("importlib.metadata.entry_points", lambda group: [point])
+    monkeypatch.setattr("importlib.metadata.entry_points", lambda group: [entry_point])
     monkeypatch.setenv("PATH", str(tmp_path))  # no Vagrant, whatever this host has
 
 
@@ -78,8 +78,8 @@ def test_other_packages_can_provide_drivers(monkeypatch: pytest.MonkeyPatch) -> 
 def test_a_missing_engine_has_a_fix(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/docker.sock")
     check = host.docker_engine(Engine())
-    missing = f"there is no socket {tmp_path}/docker.sock; only needed for container nodes"
-    assert (check.status, check.finding) == ("fail", missing)
+    expected_finding = f"there is no socket {tmp_path}/docker.sock; only needed for container nodes"
+    assert (check.status, check.finding) == ("fail", expected_finding)
     assert check.fix.endswith("unset DOCKER_HOST")
     monkeypatch.setattr("shutil.which", lambda command, path: None)
     assert start_hint("/var/run/docker.sock") == "run `sudo apt-get install docker.io`"
@@ -105,7 +105,7 @@ def test_a_socket_without_permission_has_a_fix(
     assert "usermod -aG docker" in problem
 
 
-def test_a_remote_engine_that_does_not_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_remote_engine_that_does_not_answer_has_a_fix(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DOCKER_HOST", "tcp://127.0.0.1:9")
     reason, _, fix = (Engine().problem() or "").partition("; ")
     assert reason == "tcp://127.0.0.1:9 does not answer (Connection refused)"
@@ -128,12 +128,14 @@ def test_podman_and_engines_without_cgroups_are_refused(info: dict[str, Any], re
 
 
 def test_a_full_disk_of_the_engine_has_a_hint() -> None:
-    full = APIError("500 Server Error", explanation="write /var/lib/x: no space left on device")
+    disk_full_error = APIError(
+        "500 Server Error", explanation="write /var/lib/x: no space left on device"
+    )
     with (
         pytest.raises(MachineError, match="cannot create n1: write") as caught,
         docker_errors("create n1"),
     ):
-        raise full
+        raise disk_full_error
     assert "docker system prune" in (caught.value.hint or "")
 
 
@@ -153,7 +155,9 @@ def test_the_image_needs_a_mirror_or_a_registry(monkeypatch: pytest.MonkeyPatch)
     assert check.fix == "run `apt-get install mmdebstrap`"
 
 
-def test_a_low_inotify_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_low_inotify_limit_needs_a_fix_unless_the_user_is_root(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "limit"
     file.write_text("128\n")
     monkeypatch.setattr("os.geteuid", lambda: 1000)
@@ -189,12 +193,14 @@ def write(root: Path, name: str, content: str) -> None:
         ("boot/config-6.1", "CONFIG_IP_VS=m\n# CONFIG_IP_VS=y\n", False),
     ],
 )
-def test_kernel_features(tmp_path: Path, file: str, content: str, expected: bool) -> None:
+def test_kernel_features_are_detected_from_modules_and_the_configuration(
+    tmp_path: Path, file: str, content: str, expected: bool
+) -> None:
     write(tmp_path, file, content)
     assert kernel.has_feature(IPVS, str(tmp_path), "6.1") == expected
 
 
-def test_error_of_a_stopped_engine(tmp_path: Path) -> None:
+def test_the_error_for_a_stopped_engine_suggests_doctor(tmp_path: Path) -> None:
     client = docker.DockerClient(base_url=f"unix://{tmp_path}/docker.sock", version="1.41")
     with (
         pytest.raises(MachineError, match="no longer answers") as caught,

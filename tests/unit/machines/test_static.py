@@ -23,10 +23,10 @@ def server() -> Iterator[tuple[int, str]]:
     """Start an SSH server, and yield its port and host key."""
     key = paramiko.ECDSAKey.generate()
     listener = socket.create_server(("127.0.0.1", 0))
-    ended = threading.Event()
+    stop_event = threading.Event()
 
     def serve() -> None:
-        while not ended.is_set():
+        while not stop_event.is_set():
             try:
                 connection, _ = listener.accept()
             except OSError:
@@ -40,7 +40,7 @@ def server() -> Iterator[tuple[int, str]]:
 
     threading.Thread(target=serve, daemon=True).start()
     yield listener.getsockname()[1], f"{key.get_name()} {key.get_base64()}"
-    ended.set()
+    stop_event.set()
     listener.close()
 
 
@@ -62,8 +62,13 @@ def test_a_server_is_pinned_on_first_use(cluster: ClusterSpec, server: tuple[int
     assert endpoint.host_keys == (key,)
     assert fingerprint(key) in lines[0]
     assert "first use" in lines[0]
-    same = driver.create(cluster, spec(port), lambda m, line: lines.append(line))
-    assert same == endpoint == driver.endpoint(cluster, "db-1") == driver.start(cluster, "db-1")
+    second_endpoint = driver.create(cluster, spec(port), lambda m, line: lines.append(line))
+    assert (
+        second_endpoint
+        == endpoint
+        == driver.endpoint(cluster, "db-1")
+        == driver.start(cluster, "db-1")
+    )
     assert len(lines) == 1
     assert [m.state for m in driver.machines(cluster)] == [MachineState.RUNNING]
 
@@ -75,8 +80,8 @@ def test_another_fingerprint_is_refused(cluster: ClusterSpec, server: tuple[int,
     ):
         StaticDriver().create(cluster, spec(port, fingerprint="SHA256:x"), lambda m, line: None)
     assert StaticDriver().machines(cluster) == []
-    correct = spec(port, fingerprint=fingerprint(key))
-    assert StaticDriver().create(cluster, correct, lambda m, line: None).host_keys == (key,)
+    correct_spec = spec(port, fingerprint=fingerprint(key))
+    assert StaticDriver().create(cluster, correct_spec, lambda m, line: None).host_keys == (key,)
 
 
 def test_a_reinstalled_server_is_accepted_with_its_new_fingerprint(
@@ -85,20 +90,20 @@ def test_a_reinstalled_server_is_accepted_with_its_new_fingerprint(
     driver, port = StaticDriver(), server[0]
     driver.create(cluster, spec(port, **{"host-key": "ssh-ed25519 AAAA"}), lambda m, line: None)
     assert driver.create(cluster, spec(port), lambda m, line: None).host_keys[0].endswith("AAAA")
-    reinstalled = spec(port, fingerprint=fingerprint(server[1]))
-    assert driver.create(cluster, reinstalled, lambda m, line: None).host_keys == (server[1],)
+    reinstalled_spec = spec(port, fingerprint=fingerprint(server[1]))
+    assert driver.create(cluster, reinstalled_spec, lambda m, line: None).host_keys == (server[1],)
 
 
 def test_a_server_with_another_address_must_have_the_same_key(
     cluster: ClusterSpec, server: tuple[int, str]
 ) -> None:
     driver = StaticDriver()
-    old = spec(server[0] - 1, **{"host-key": "ssh-ed25519 AAAA"})
-    driver.create(cluster, old, lambda m, line: None)
+    old_spec = spec(server[0] - 1, **{"host-key": "ssh-ed25519 AAAA"})
+    driver.create(cluster, old_spec, lambda m, line: None)
     with pytest.raises(MachineError, match="another server"):
         driver.create(cluster, spec(server[0]), lambda m, line: None)
-    new = spec(server[0], fingerprint=fingerprint(server[1]))
-    assert driver.create(cluster, new, lambda m, line: None).host_keys == (server[1],)
+    new_spec = spec(server[0], fingerprint=fingerprint(server[1]))
+    assert driver.create(cluster, new_spec, lambda m, line: None).host_keys == (server[1],)
 
 
 def test_servers_are_never_powered_off_or_destroyed(
@@ -116,12 +121,12 @@ def test_servers_are_never_powered_off_or_destroyed(
 
 def test_a_server_that_is_off_is_reported(cluster: ClusterSpec, server: tuple[int, str]) -> None:
     driver = StaticDriver()
-    with socket.create_server(("127.0.0.1", 0)) as closed:
-        port = closed.getsockname()[1]
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
     with pytest.raises(MachineError, match=f"no SSH server at 127.0.0.1:{port}"):
         driver.create(cluster, spec(port), lambda m, line: None)
-    pinned = spec(port, **{"host-key": server[1]})
-    driver.create(cluster, pinned, lambda m, line: None)
+    pinned_spec = spec(port, **{"host-key": server[1]})
+    driver.create(cluster, pinned_spec, lambda m, line: None)
     assert driver.machines(cluster)[0].state is MachineState.BROKEN
     with pytest.raises(MachineError, match="does not power it on"):
         driver.start(cluster, "db-1")
@@ -135,7 +140,7 @@ def test_a_server_that_is_off_is_reported(cluster: ClusterSpec, server: tuple[in
         ({"key": "/nowhere/key"}, "the private key /nowhere/key does not exist"),
     ],
 )
-def test_invalid_options_of_a_server(
+def test_invalid_server_options_are_refused(
     cluster: ClusterSpec, options: dict[str, str], message: str
 ) -> None:
     with pytest.raises(UsageError, match=message):
@@ -163,8 +168,8 @@ def test_a_mixed_cluster_uses_the_driver_of_each_machine(
 ) -> None:
     first, second = StaticDriver(), StaticDriver()
     second.name = "other"
-    mixed = CompositeDriver(first, {"db-1": second})
-    mixed.create(cluster, spec(server[0]), lambda m, line: None)
-    assert mixed.of("db-1") is second
-    assert mixed.of("lab-node-1") is first
-    assert {machine.driver for machine in mixed.machines(cluster)} == {"static", "other"}
+    composite_driver = CompositeDriver(first, {"db-1": second})
+    composite_driver.create(cluster, spec(server[0]), lambda m, line: None)
+    assert composite_driver.of("db-1") is second
+    assert composite_driver.of("lab-node-1") is first
+    assert {machine.driver for machine in composite_driver.machines(cluster)} == {"static", "other"}

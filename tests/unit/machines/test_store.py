@@ -1,4 +1,4 @@
-"""The files in a cluster's directory: atomic, private, and readable for OpenSSH."""
+"""The files in a cluster's directory: atomic, private, and readable by OpenSSH."""
 
 from __future__ import annotations
 
@@ -48,13 +48,13 @@ def mode(path: Path) -> int:
 @pytest.mark.parametrize(
     "name", ["", "-a", "a-", "a_b", "A", "a.b", "../x", "a/b", "a\n", "x" * 41, "é"]
 )
-def test_invalid_names(tmp_path: Path, name: str) -> None:
+def test_invalid_cluster_names_are_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(UsageError, match="is not a valid cluster name"):
         ClusterStore(tmp_path, name)
 
 
 @pytest.mark.parametrize("name", ["a", "7", "swarm", "a-b", "x" * 40])
-def test_valid_names(tmp_path: Path, name: str) -> None:
+def test_valid_cluster_names_are_accepted(tmp_path: Path, name: str) -> None:
     assert ClusterStore(tmp_path, name).directory == tmp_path / "clusters" / name
 
 
@@ -168,13 +168,13 @@ def test_the_lock_is_released_when_its_process_ends(store: ClusterStore) -> None
         with pytest.raises(UsageError, match=rf"process \({holder.pid}\)"), store.lock():
             pass
         holder.kill()
-    end = time.monotonic() + 10
+    deadline = time.monotonic() + 10
     while True:
         try:
             with store.lock():
                 break
         except UsageError:
-            assert time.monotonic() < end
+            assert time.monotonic() < deadline
             time.sleep(0.05)
 
 
@@ -192,8 +192,8 @@ def test_the_state_is_locked_before_it_is_read_or_written(store: ClusterStore) -
 def test_a_removed_cluster_can_be_locked(store: ClusterStore) -> None:
     with store.lock():
         store.remove()
-    busy = pytest.raises(UsageError, match=rf"process \({os.getpid()}\)")
-    with store.lock(), busy, store.lock():
+    raises_busy_error = pytest.raises(UsageError, match=rf"process \({os.getpid()}\)")
+    with store.lock(), raises_busy_error, store.lock():
         pass
 
 
@@ -229,8 +229,8 @@ def test_git_ignores_the_state_folder(tmp_path: Path, root: str, existing: bool)
     store.ensure_keypair()
     subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
     subprocess.run(["git", "add", "--all"], cwd=tmp_path, check=True)
-    staged = subprocess.run(["git", "ls-files"], cwd=tmp_path, capture_output=True, check=True)
-    assert staged.stdout == b""
+    ls_files = subprocess.run(["git", "ls-files"], cwd=tmp_path, capture_output=True, check=True)
+    assert ls_files.stdout == b""
 
 
 def test_the_identity_does_not_depend_on_the_state(store: ClusterStore) -> None:
@@ -245,21 +245,21 @@ def test_the_identity_does_not_depend_on_the_state(store: ClusterStore) -> None:
 
 
 def test_the_key_pair_is_created_once_in_openssh_format(store: ClusterStore) -> None:
-    public = store.ensure_keypair()
-    assert store.ensure_keypair() == public
-    assert re.fullmatch(r"ssh-ed25519 \S+ provision-lab", public)
+    public_key = store.ensure_keypair()
+    assert store.ensure_keypair() == public_key
+    assert re.fullmatch(r"ssh-ed25519 \S+ provision-lab", public_key)
     assert mode(store.private_key) == 0o600
-    derived = subprocess.run(
+    derived_key = subprocess.run(
         ["ssh-keygen", "-y", "-P", "", "-f", str(store.private_key)],
         capture_output=True,
         text=True,
         check=True,
     ).stdout
-    assert derived.split()[:2] == public.split()[:2]
+    assert derived_key.split()[:2] == public_key.split()[:2]
     store.public_key.unlink()
-    assert store.ensure_keypair() == public, "derived from the private key"
+    assert store.ensure_keypair() == public_key, "derived from the private key"
     store.private_key.unlink()
-    assert store.ensure_keypair() != public, "another pair"
+    assert store.ensure_keypair() != public_key, "another pair"
     store.private_key.write_text("rubbish")
     store.public_key.unlink()
     with pytest.raises(DataError, match="damaged"):

@@ -21,7 +21,7 @@ def test_malformed_subnets_are_refused_with_an_example(text: str) -> None:
     assert "/24" in (caught.value.hint or "")
 
 
-def test_addresses_of_machines() -> None:
+def test_the_address_of_a_machine_follows_from_its_index() -> None:
     assert subnets.address(NET("172.30.4.0/24"), 1) == "172.30.4.11"
     assert subnets.address(NET("172.30.4.0/27"), 20) == "172.30.4.30"
 
@@ -38,10 +38,13 @@ def test_an_address_is_usable_or_refused(prefix: int, index: int) -> None:
         assert address not in (network[0], network[1], network[-1])
 
 
-def test_collisions_contain_the_other_network() -> None:
-    used = {NET("10.0.0.0/8"): "route of this host on wg0"}
-    assert subnets.collision(NET("10.3.0.0/24"), used) == "10.0.0.0/8 (route of this host on wg0)"
-    assert subnets.collision(NET("172.30.0.0/24"), used) is None
+def test_a_collision_names_the_other_network() -> None:
+    used_networks = {NET("10.0.0.0/8"): "route of this host on wg0"}
+    assert (
+        subnets.collision(NET("10.3.0.0/24"), used_networks)
+        == "10.0.0.0/8 (route of this host on wg0)"
+    )
+    assert subnets.collision(NET("172.30.0.0/24"), used_networks) is None
 
 
 @given(st.text(max_size=20))
@@ -52,7 +55,7 @@ def test_candidates_depend_only_on_the_name(name: str) -> None:
     assert all(net.is_private and net.prefixlen == 24 for net in candidates)
 
 
-def test_routes_from_ip() -> None:
+def test_routes_are_parsed_from_the_output_of_ip() -> None:
     text = '[{"dst":"default","dev":"eth0"},{"dst":"192.0.2.0/24","dev":"eth0"},{"dst":"10.1.2.3"}]'
     assert subnets.routes_from_ip(text) == {
         NET("192.0.2.0/24"): "route of this host on eth0",
@@ -61,7 +64,7 @@ def test_routes_from_ip() -> None:
     assert subnets.routes_from_ip("") == {}
 
 
-def test_routes_from_proc() -> None:
+def test_routes_are_parsed_from_proc() -> None:
     text = (
         "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n"
         "eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0\n"

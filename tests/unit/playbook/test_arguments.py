@@ -62,7 +62,7 @@ def test_unclosed_quotes_and_templates_are_errors(text: str) -> None:
 
 
 KEYS = st.from_regex(r"[a-z_][a-z0-9_]{0,8}", fullmatch=True)
-# Values that need no escape inside double quotes; marks of templates are another matter.
+# Values that need no escaping inside double quotes and contain no template delimiters.
 VALUES = st.text(st.characters(blacklist_characters='"\\{}%#', blacklist_categories=["Cs"]))
 
 

@@ -33,7 +33,7 @@ def test_find_returns_none_for_unknown_names(name: str) -> None:
     assert CATALOG.find(name) is None
 
 
-def test_suggestions_are_short_or_full_like_the_name() -> None:
+def test_a_suggestion_is_fully_qualified_only_if_the_name_is() -> None:
     assert CATALOG.suggest("coppy") == "copy"
     assert CATALOG.suggest("community.docker.docker_swrm") == "community.docker.docker_swarm"
     assert CATALOG.suggest("xyzzy") is None

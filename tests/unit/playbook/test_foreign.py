@@ -33,13 +33,13 @@ plugin_routing:
 
 @pytest.fixture
 def ansible(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[InstalledAnsible]:
-    """An installed Ansible with two collections."""
-    installed = InstalledAnsible(tmp_path / "site" / "ansible", "2.19.0")
-    _write(installed.core / "config" / "ansible_builtin_runtime.yml", RUNTIME)
-    _write(installed.core / "modules" / "dnf.py")
-    _write(installed.core / "modules" / "iptables.py")
-    _write(installed.core / "plugins" / "action" / "dnf.py")
-    general = installed.site / "ansible_collections" / "community" / "general"
+    """Fake an Ansible installation with ansible.builtin and community.general."""
+    installation = InstalledAnsible(tmp_path / "site" / "ansible", "2.19.0")
+    _write(installation.core / "config" / "ansible_builtin_runtime.yml", RUNTIME)
+    _write(installation.core / "modules" / "dnf.py")
+    _write(installation.core / "modules" / "iptables.py")
+    _write(installation.core / "plugins" / "action" / "dnf.py")
+    general = installation.site / "ansible_collections" / "community" / "general"
     _write(general / "plugins" / "modules" / "alternatives.py")
     _write(
         general / "meta" / "runtime.yml",
@@ -49,9 +49,9 @@ def ansible(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Install
         "    gone: {tombstone: {removal_version: 1.0.0, warning_text: Use another.}}\n",
     )
     for module in (collections, foreign, installed_ansible):
-        monkeypatch.setattr(module, "installed_ansible", lambda: installed)
+        monkeypatch.setattr(module, "installed_ansible", lambda: installation)
     collections._builtin_sections.cache_clear()
-    yield installed
+    yield installation
     collections._builtin_sections.cache_clear()
 
 
@@ -70,11 +70,11 @@ def _write(path: Path, text: str = "") -> None:
 
 
 def _catalog(path: tuple[Path, ...] = ()) -> Catalog:
-    own = (
+    own_specs = (
         Spec("ping", "Answer."),
         Spec("docker_swarm", "Swarms.", collection="community.docker"),
     )
-    return Catalog(own, foreign=ForeignModules(Collections(path)))
+    return Catalog(own_specs, foreign=ForeignModules(Collections(path)))
 
 
 def _load(catalog: Catalog, folder: Path, task: str) -> None:
@@ -118,8 +118,10 @@ def test_a_redirect_can_lead_to_a_module_of_provision(ansible: InstalledAnsible)
 def test_collections_beside_the_playbook_come_first(
     ansible: InstalledAnsible, tmp_path: Path
 ) -> None:
-    beside = tmp_path / "project" / "collections" / "ansible_collections" / "community" / "general"
-    _write(beside / "plugins" / "modules" / "alternatives.py")
+    collection = (
+        tmp_path / "project" / "collections" / "ansible_collections" / "community" / "general"
+    )
+    _write(collection / "plugins" / "modules" / "alternatives.py")
     catalog = _catalog()
     _load(catalog, tmp_path / "project", "alternatives:")
     spec = catalog.find("alternatives")
@@ -179,7 +181,9 @@ def test_the_first_library_has_precedence(tmp_path: Path) -> None:
     assert isinstance(spec, ForeignSpec) and spec.path.is_relative_to(tmp_path / "one")
 
 
-def test_a_module_knows_its_action_plugin(ansible: InstalledAnsible, tmp_path: Path) -> None:
+def test_the_spec_of_a_module_names_its_action_plugin(
+    ansible: InstalledAnsible, tmp_path: Path
+) -> None:
     spec = _catalog().find("yum")
     assert isinstance(spec, ForeignSpec) and spec.action == "ansible.builtin.dnf"
     _write(tmp_path / "action_plugins" / "ping.py")
@@ -289,7 +293,9 @@ def test_an_installation_is_found_by_its_program_behind_a_wrapper(
         installed_ansible.installed_ansible.cache_clear()
 
 
-def test_roles_of_a_collection_search_it_first(ansible: InstalledAnsible, tmp_path: Path) -> None:
+def test_a_role_searches_its_own_collection_first(
+    ansible: InstalledAnsible, tmp_path: Path
+) -> None:
     root = tmp_path / "c" / "ansible_collections" / "my" / "own"
     _write(root / "roles" / "site" / "tasks" / "main.yml", "- import_role: {name: base}\n")
     _write(root / "roles" / "base" / "tasks" / "main.yml", "- tell:\n")

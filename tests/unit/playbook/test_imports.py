@@ -139,8 +139,8 @@ def test_load_tasks_merges_the_given_settings(write: Write) -> None:
     write("roles/r/tasks/main.yml", "- debug: {msg: from the role}")
     write("roles/r/handlers/main.yml", "- name: h\n  debug:")
     path = write("more.yml", "- debug: {msg: x}\n  tags: own\n- import_role: {name: r}")
-    handed = Settings(tags=("outer",), become=True)
-    nodes = load_tasks(path, CATALOG, settings=handed, role=None)
+    outer_settings = Settings(tags=("outer",), become=True)
+    nodes = load_tasks(path, CATALOG, settings=outer_settings, role=None)
     first, second = tasks_in(nodes)
     assert first.settings.tags == ("outer", "own")
     assert second.settings.become is True
@@ -154,7 +154,7 @@ def test_load_tasks_reports_a_missing_file(write: Write) -> None:
         load_tasks(path, CATALOG, settings=Settings(), role=None)
 
 
-def test_imported_plays_keep_their_order_and_inherit(write: Write) -> None:
+def test_imported_plays_keep_their_order_and_inherit_keywords(write: Write) -> None:
     write("sub/roles/r/tasks/main.yml", "- debug: {msg: role beside its playbook}")
     write(
         "sub/other.yml",

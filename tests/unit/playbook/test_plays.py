@@ -132,7 +132,7 @@ def test_a_missing_playbook_is_an_error(write: Write) -> None:
     assert error.exit_code == 4
 
 
-def test_the_caller_can_read_the_files(write: Write) -> None:
+def test_the_caller_can_supply_the_function_that_reads_files(write: Write) -> None:
     path = write("site.yml", "encrypted, say")
 
     def read(path: Path) -> object:
@@ -150,7 +150,7 @@ def test_each_keyword_has_a_description() -> None:
     assert "listen" in keywords_of("handler")
 
 
-def test_user_is_another_name_of_remote_user(write: Write) -> None:
+def test_user_is_an_alias_for_remote_user(write: Write) -> None:
     play = play_of(write("site.yml", "- hosts: all\n  user: bob\n  tasks: [{debug: }]"))
     assert play.settings.remote_user == "bob"
 

@@ -131,7 +131,7 @@ def indent(lines: list[str], at: int, data: st.DataObject) -> None:
     lines[at] = " " * data.draw(st.integers(0, 8)) + lines[at].lstrip()
 
 
-def revalue(lines: list[str], at: int, data: st.DataObject) -> None:
+def replace_value(lines: list[str], at: int, data: st.DataObject) -> None:
     key, colon, _ = lines[at].partition(":")
     lines[at] = f"{key}{colon} {data.draw(st.sampled_from(NEW_VALUES))}"
 
@@ -139,17 +139,17 @@ def revalue(lines: list[str], at: int, data: st.DataObject) -> None:
 def rename(lines: list[str], at: int, data: st.DataObject) -> None:
     keys = [match[1] for line in lines if (match := re.match(r"[\s-]*([\w.]+):", line))]
     if keys:
-        other = data.draw(st.sampled_from(keys))
-        lines[at] = re.sub(r"[\w.]+:", f"{other}:", lines[at], count=1)
+        other_key = data.draw(st.sampled_from(keys))
+        lines[at] = re.sub(r"[\w.]+:", f"{other_key}:", lines[at], count=1)
 
 
-def sprinkle(lines: list[str], at: int, data: st.DataObject) -> None:
+def insert_character(lines: list[str], at: int, data: st.DataObject) -> None:
     place = data.draw(st.integers(0, len(lines[at])))
     character = data.draw(st.sampled_from("{}[]'\":#|%&*!,-\t\\\x00"))
     lines[at] = lines[at][:place] + character + lines[at][place:]
 
 
-CHANGES: list[Change] = [drop, double, move, indent, revalue, rename, sprinkle]
+CHANGES: list[Change] = [drop, double, move, indent, replace_value, rename, insert_character]
 
 
 @examples(120)
@@ -161,12 +161,12 @@ def test_a_damaged_playbook_is_loaded_or_reported(playbook: Path, data: st.DataO
             change = data.draw(st.sampled_from(CHANGES))
             change(lines, data.draw(st.integers(0, len(lines) - 1)), data)
     with tempfile.TemporaryDirectory() as folder:
-        surroundings = playbook.with_suffix("")
-        if surroundings.is_dir():
-            shutil.copytree(surroundings, folder, dirs_exist_ok=True)
-        spoilt = Path(folder) / "site.yml"
-        spoilt.write_text("\n".join(lines), encoding="utf-8")
+        support_folder = playbook.with_suffix("")
+        if support_folder.is_dir():
+            shutil.copytree(support_folder, folder, dirs_exist_ok=True)
+        damaged_playbook = Path(folder) / "site.yml"
+        damaged_playbook.write_text("\n".join(lines), encoding="utf-8")
         try:
-            load_playbook(spoilt, catalog())
+            load_playbook(damaged_playbook, catalog())
         except ProvisionError as error:
             assert error.render()

@@ -155,10 +155,10 @@ def test_a_role_can_import_its_other_task_files(write: Write, tmp_path: Path) ->
     write("roles/r/tasks/part.yml", debug_task("part"))
     play = play_of(write("site.yml", "- hosts: all\n  roles: [r]"))
     assert messages(play.sections[1]) == ["part"]
-    inside = load_role(
+    loaded_role = load_role(
         "r", CATALOG, at=AT, settings=Settings(), base=tmp_path, within=play.roles[0]
     )
-    assert inside.role.name == "r"
+    assert loaded_role.role.name == "r"
 
 
 def test_a_role_cannot_import_itself(write: Write) -> None:
@@ -273,7 +273,7 @@ def test_load_role_reads_the_chosen_files_and_dependencies(web: Write, tmp_path:
     web("roles/base/tasks/main.yml", debug_task("base"))
     web("roles/web/tasks/other.yml", debug_task("other"))
     web("roles/web/vars/other.yml", "x: 1")
-    loaded = load_role(
+    loaded_role = load_role(
         "web",
         CATALOG,
         at=AT,
@@ -283,20 +283,20 @@ def test_load_role_reads_the_chosen_files_and_dependencies(web: Write, tmp_path:
         vars_from="other.yml",
         params={"p": 1},
     )
-    assert messages(loaded.nodes) == ["other"]
-    assert [needed.role.name for needed in loaded.dependencies] == ["base"]
-    assert [loading.role.name for loading in loaded.in_order()] == ["base", "web"]
-    assert loaded.role.vars == {"x": 1}
-    assert loaded.role.params == {"p": 1}
-    assert [task.name for task in tasks_in(loaded.handlers)] == ["restart"]
-    assert tasks_in(loaded.nodes)[0].settings.tags == ("t",)
+    assert messages(loaded_role.nodes) == ["other"]
+    assert [dependency.role.name for dependency in loaded_role.dependencies] == ["base"]
+    assert [entry.role.name for entry in loaded_role.in_order()] == ["base", "web"]
+    assert loaded_role.role.vars == {"x": 1}
+    assert loaded_role.role.params == {"p": 1}
+    assert [task.name for task in tasks_in(loaded_role.handlers)] == ["restart"]
+    assert tasks_in(loaded_role.nodes)[0].settings.tags == ("t",)
 
 
 @pytest.mark.parametrize("part", ["tasks_from", "vars_from", "defaults_from", "handlers_from"])
 def test_load_role_reports_a_missing_file(web: Write, tmp_path: Path, part: str) -> None:
-    named: dict[str, Any] = {part: "absent"}
+    options: dict[str, Any] = {part: "absent"}
     with pytest.raises(PlaybookError, match=r"has no .* file 'absent'"):
-        load_role("web", CATALOG, at=AT, settings=Settings(), base=tmp_path, **named)
+        load_role("web", CATALOG, at=AT, settings=Settings(), base=tmp_path, **options)
 
 
 def test_roles_of_the_playbook_come_before_the_roles_path(write: Write, tmp_path: Path) -> None:
@@ -305,8 +305,10 @@ def test_roles_of_the_playbook_come_before_the_roles_path(write: Write, tmp_path
     write("shared/s/tasks/main.yml", debug_task("s"))
     base, path = tmp_path / "mine", [tmp_path / "shared"]
     for name, expected in (("r", "own"), ("s", "s")):
-        loaded = load_role(name, CATALOG, at=AT, settings=Settings(), base=base, roles_path=path)
-        assert messages(loaded.nodes) == [expected]
+        loaded_role = load_role(
+            name, CATALOG, at=AT, settings=Settings(), base=base, roles_path=path
+        )
+        assert messages(loaded_role.nodes) == [expected]
 
 
 def test_a_linked_folder_of_a_role_is_read(write: Write, tmp_path: Path) -> None:

@@ -141,8 +141,8 @@ def test_tasks_inherit_the_keywords_of_nested_blocks(tasks: Tasks) -> None:
     assert task.settings.vars == ({"x": 1}, {"x": 2})
     assert task.settings.tags == ("t", "u")
     assert task.settings.become is False
-    (rescuing,) = outer.rescue
-    assert rescuing.settings.become is True
+    (rescue_task,) = outer.rescue
+    assert rescue_task.settings.become is True
     assert len(inner.always) == 1
 
 
@@ -247,7 +247,9 @@ def test_errors_have_a_location_and_a_hint(
         ('- shell: "one\n\n    {{ x"\n', 3),
     ],
 )
-def test_an_error_in_a_literal_block_has_its_own_line(tasks: Tasks, text: str, line: int) -> None:
+def test_an_error_in_a_literal_block_names_its_exact_line(
+    tasks: Tasks, text: str, line: int
+) -> None:
     error = only_error(tasks(text))
     assert error.at is not None
     assert error.at.line == line
@@ -291,9 +293,9 @@ def test_all_errors_are_found_at_once(tasks: Tasks) -> None:
 
 def test_several_errors_are_rendered_together(tasks: Tasks) -> None:
     first = errors_in(tasks("- debgu:\n- coyp:"))[0]
-    shown = first.render()
-    assert "'debgu'" in shown
-    assert "'coyp'" in shown
+    text = first.render()
+    assert "'debgu'" in text
+    assert "'coyp'" in text
 
 
 def test_module_defaults_can_set_required_parameters(tasks: Tasks) -> None:

@@ -24,7 +24,7 @@ _ids = itertools.count(1)
 
 
 class Terminal(io.StringIO):
-    """A stream that is a terminal or not."""
+    """A text stream that can pretend to be a terminal."""
 
     def __init__(self, terminal: bool = False) -> None:
         super().__init__()

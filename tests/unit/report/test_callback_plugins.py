@@ -1,4 +1,4 @@
-"""Callback plugins without ansible-core; compatibility cases run them with it."""
+"""Callback plugins without ansible-core. The compatibility cases test them with ansible-core."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ def test_a_warning_explains_why_callback_plugins_are_not_used(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(PLUGINS, "loader", lambda kind: None)
-    shown: list[Event] = []
-    assert find_callbacks(shown.append, ("timer",), "", {}) is None
-    (warning,) = shown
+    events: list[Event] = []
+    assert find_callbacks(events.append, ("timer",), "", {}) is None
+    (warning,) = events
     assert isinstance(warning, Warned)
     assert "they need ansible-core" in warning.message
 

@@ -24,7 +24,7 @@ from provision.runner.events import (
 from tests.unit.report.support import Terminal
 
 
-def shown(act: Callable[[CommandOutput], None], *, verbosity: int = 0) -> list[str]:
+def logged_lines(act: Callable[[CommandOutput], None], *, verbosity: int = 0) -> list[str]:
     """Return the lines that a command writes to a log, without durations."""
     stream = Terminal()
     output = command_output(stream, verbosity=verbosity)
@@ -50,8 +50,8 @@ def test_a_phase_is_one_line_with_its_result() -> None:
             phase.progress("n1", "warning: slow disk")
             phase.result = "1 created"
 
-    assert shown(act) == ["warning: n1: slow disk", " ✓ Machines           1 created"]
-    assert "n1: booting" in shown(act, verbosity=1)
+    assert logged_lines(act) == ["warning: n1: slow disk", " ✓ Machines           1 created"]
+    assert "n1: booting" in logged_lines(act, verbosity=1)
 
 
 def test_a_phase_that_had_nothing_to_do_is_not_shown() -> None:
@@ -59,27 +59,29 @@ def test_a_phase_that_had_nothing_to_do_is_not_shown() -> None:
         with output.phase("Leaving nodes"):
             pass
 
-    assert shown(act) == []
+    assert logged_lines(act) == []
 
 
 @pytest.mark.parametrize(
     ("status", "result"), [(Status.OK, "no changes"), (Status.CHANGED, "1 change")]
 )
 def test_a_playbook_outside_of_phases_is_shown_as_a_phase(status: Status, result: str) -> None:
-    assert shown(lambda output: play(output, status)) == [f" ✓ Install            n1, {result}"]
+    assert logged_lines(lambda output: play(output, status)) == [
+        f" ✓ Install            n1, {result}"
+    ]
 
 
 def test_a_failed_task_is_shown_in_full() -> None:
-    lines = shown(lambda output: play(output, Status.FAILED))
+    lines = logged_lines(lambda output: play(output, Status.FAILED))
     assert any(line.startswith("TASK [web : Install]") for line in lines)
     assert "[ERROR]: Task failed: no space left" in lines
     assert lines[-1] == " ✗ Install            failed, no changes"
 
 
 @pytest.mark.parametrize("reason", ["ignored", "rescued"])
-def test_a_failure_that_does_not_matter_is_not_shown(reason: str) -> None:
+def test_an_ignored_or_rescued_failure_is_not_shown(reason: str) -> None:
     options: dict[str, Any] = {reason: True}
-    lines = shown(lambda output: play(output, Status.FAILED, **options))
+    lines = logged_lines(lambda output: play(output, Status.FAILED, **options))
     assert lines == [" ✓ Install            n1, no changes"]
 
 
@@ -92,7 +94,7 @@ def test_the_failed_items_of_a_loop_are_shown() -> None:
         output(HostFinished(task_id=1, host="n1", status=Status.FAILED, result={"results": [item]}))
         output(RunFinished(recap={}, duration=1, exit_code=2))
 
-    assert "[ERROR]: Task failed: no package x" in shown(act)
+    assert "[ERROR]: Task failed: no package x" in logged_lines(act)
 
 
 def test_messages_of_playbooks_are_shown_once() -> None:
@@ -104,11 +106,11 @@ def test_messages_of_playbooks_are_shown_once() -> None:
             output(HostFinished(task_id=1, host=host, status=Status.OK, result=result))
         output(RunFinished(recap={}, duration=1, exit_code=0))
 
-    assert shown(act)[:-1] == ["note: Docker from the distribution"]
+    assert logged_lines(act)[:-1] == ["note: Docker from the distribution"]
 
 
-def test_verbose_output_has_the_tasks() -> None:
-    lines = shown(lambda output: play(output, Status.OK), verbosity=1)
+def test_verbose_output_shows_the_tasks() -> None:
+    lines = logged_lines(lambda output: play(output, Status.OK), verbosity=1)
     assert "ok: [n1]" in lines
     assert any(line.startswith("PLAY RECAP") for line in lines)
 
@@ -119,7 +121,7 @@ def test_dry_runs_list_the_tasks_that_would_change_something() -> None:
             play(phase, Status.CHANGED)
             phase.result = phase.changes
 
-    assert shown(act) == [" ✓ Consul             1 change", "     web : Install: n1"]
+    assert logged_lines(act) == [" ✓ Consul             1 change", "     web : Install: n1"]
 
 
 def test_phases_that_run_at_the_same_time_are_written_in_order() -> None:
@@ -132,8 +134,8 @@ def test_phases_that_run_at_the_same_time_are_written_in_order() -> None:
             play(first, Status.OK, title="Form Consul")
             first.result = "formed"
 
-    assert shown(act) == [" ✓ Consul             formed", " ✓ Swarm              formed"]
-    plays = [line for line in shown(act, verbosity=1) if line.startswith("PLAY [")]
+    assert logged_lines(act) == [" ✓ Consul             formed", " ✓ Swarm              formed"]
+    plays = [line for line in logged_lines(act, verbosity=1) if line.startswith("PLAY [")]
     assert [line.split(" *")[0] for line in plays] == [
         "PLAY [Form Consul]",
         "PLAY [Form the swarm]",
@@ -143,13 +145,13 @@ def test_phases_that_run_at_the_same_time_are_written_in_order() -> None:
 def test_a_terminal_shows_what_a_phase_waits_for() -> None:
     waiting = threading.Event()
 
-    class Watched(Terminal):
+    class WatchedTerminal(Terminal):
         def write(self, text: str) -> int:
             if "n1: booting" in text:
                 waiting.set()
             return super().write(text)
 
-    stream = Watched(terminal=True)
+    stream = WatchedTerminal(terminal=True)
     output = command_output(stream)
     with output.phase("Machines") as phase:
         phase.progress("n1", "booting")

@@ -23,29 +23,29 @@ from tests.unit.report.support import Terminal
 
 
 def test_the_table_shows_running_tasks_and_disappears_at_the_end() -> None:
-    shown = threading.Event()
+    output_shown = threading.Event()
 
-    class Watched(Terminal):
+    class WatchedTerminal(Terminal):
         def write(self, text: str) -> int:
             if "Unpacking" in text:
-                shown.set()
+                output_shown.set()
             return super().write(text)
 
-    stream = Watched(terminal=True)
+    stream = WatchedTerminal(terminal=True)
     console = make_console(stream, live=True)
     console(PlayStarted(name="play [x]", hosts=("n1",)))
     console(TaskStarted(task_id=1, path="slow", module="apt"))
     console(Output(task_id=1, host="n1", text="Unpacking [bold]foo[/bold]\n"))
-    assert shown.wait(30)
+    assert output_shown.wait(30)
     console(HostFinished(task_id=1, host="n1", status=Status.OK, result={}))
     console(RunFinished(recap={}, duration=1.0, exit_code=0))
     console.close()
     text = stream.getvalue()
     assert "Unpacking [bold]foo[/bold]" in text
     assert text.count("\x1b[?25l") == text.count("\x1b[?25h")  # The cursor is visible again.
-    plain = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", text)
-    assert "PLAY [play [x]]" in plain
-    assert "ok: [n1]" in plain
+    plain_text = re.sub(r"\x1b\[[0-9;?]*[a-zA-Z]", "", text)
+    assert "PLAY [play [x]]" in plain_text
+    assert "ok: [n1]" in plain_text
 
 
 def test_long_lines_are_not_wrapped() -> None:

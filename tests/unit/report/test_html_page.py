@@ -1,4 +1,4 @@
-"""The web page of --html."""
+"""The web page that --html writes."""
 
 from __future__ import annotations
 
@@ -50,15 +50,15 @@ class Page(HTMLParser):
 
 
 def example_command(text: str) -> CommandRecord:
-    """Return a command with the text in everything that comes from nodes and playbooks."""
+    """Return a record with ``text`` in every field that comes from a node or a playbook."""
     record = CommandRecord(f"provision {text}")
     for event in example_run(text):
         record(event)
     change = {"before": f"{text}\n", "after": "", "before_header": text}
     record(PlayStarted(name=text, hosts=[text]))
     record(TaskStarted(task_id=9, path=text, module=text))
-    changed = {"changed": True, "diff": change}
-    record(HostFinished(task_id=9, host=text, status=Status.CHANGED, result=changed))
+    result = {"changed": True, "diff": change}
+    record(HostFinished(task_id=9, host=text, status=Status.CHANGED, result=result))
     record.error = record.cluster = text
     record.phases.append(SimpleNamespace(title=text, result=text, began=1, ended=2, failed=False))
     record.nodes = [NodeRecord(text, text, {text: text}, text, {text: 2})]
@@ -69,18 +69,18 @@ def example_command(text: str) -> CommandRecord:
 
 @given(st.text())
 def test_text_from_nodes_cannot_add_elements(text: str) -> None:
-    shown = Page(page(example_command(EVIL + text)))
-    assert shown.tags.count("script") == 1
-    assert not {"link", "img", "iframe", "object", "base"} & set(shown.tags)
-    assert not {name for name in shown.attributes if name == "src" or name.startswith("on")}
-    assert all(link.startswith("#") for link in shown.attributes["href"])
-    assert shown.text.count(EVIL) > 20
+    document = Page(page(example_command(EVIL + text)))
+    assert document.tags.count("script") == 1
+    assert not {"link", "img", "iframe", "object", "base"} & set(document.tags)
+    assert not {name for name in document.attributes if name == "src" or name.startswith("on")}
+    assert all(link.startswith("#") for link in document.attributes["href"])
+    assert document.text.count(EVIL) > 20
 
 
 def test_only_the_script_of_the_page_may_run() -> None:
-    shown = Page(page(CommandRecord()))
-    digest = base64.b64encode(hashlib.sha256(shown.scripts.encode()).digest()).decode()
-    policy = next(text for text in shown.attributes["content"] if "script-src" in text)
+    document = Page(page(CommandRecord()))
+    digest = base64.b64encode(hashlib.sha256(document.scripts.encode()).digest()).decode()
+    policy = next(text for text in document.attributes["content"] if "script-src" in text)
     assert f"default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-{digest}'" in policy
 
 
@@ -88,13 +88,13 @@ def test_the_page_begins_with_the_result_and_the_failures() -> None:
     record = CommandRecord("provision play")
     for event in example_run():
         record(event)
-    shown = Page(page(record)).text
-    places = [
-        shown.index(part)
+    text = Page(page(record)).text
+    positions = [
+        text.index(part)
         for part in ("Failed", "exit code 2", "failed on n2", "gone", "Select a host")
     ]
-    assert places == sorted(places)
-    assert "x.yml:2:3" in shown
+    assert positions == sorted(positions)
+    assert "x.yml:2:3" in text
 
 
 def test_equal_changes_of_several_hosts_are_shown_once() -> None:
@@ -103,9 +103,9 @@ def test_equal_changes_of_several_hosts_are_shown_once() -> None:
     result = {"changed": True, "diff": {"before": "old\n", "after": "new\n"}}
     for host in ("n1", "n2"):
         record(HostFinished(task_id=1, host=host, status=Status.CHANGED, result=result))
-    shown = Page(page(record)).text
-    assert shown.count("-old") == shown.count("+new") == 1
-    assert "n1, n2" in shown
+    text = Page(page(record)).text
+    assert text.count("-old") == text.count("+new") == 1
+    assert "n1, n2" in text
 
 
 def test_phases_that_run_at_the_same_time_do_not_hide_each_other() -> None:

@@ -1,4 +1,4 @@
-"""The lines that events become."""
+"""The lines that are printed for the events of a run."""
 
 from __future__ import annotations
 
@@ -87,11 +87,11 @@ def test_a_failure_has_its_reason_location_and_result() -> None:
 
 
 def test_long_output_is_cut_at_its_beginning_unless_verbose() -> None:
-    long = "\n".join(f"line {number}" for number in range(200))
+    long_output = "\n".join(f"line {number}" for number in range(200))
     for verbosity, first_shown in ((0, False), (1, True)):
         run = Run(verbosity=verbosity)
         run.task()
-        run.host("n1", Status.FAILED, msg="x", stdout=long)
+        run.host("n1", Status.FAILED, msg="x", stdout=long_output)
         assert ("        line 0" in run.lines) is first_shown
         assert "        line 199" in run.lines
 
@@ -144,14 +144,14 @@ def test_a_loop_that_fails_without_a_failed_item_is_shown() -> None:
 
 
 def test_debug_shows_only_the_message_or_variable() -> None:
-    for result, shown in (
+    for result, expected in (
         ({"msg": "a\nb", "changed": False}, r'{"msg": "a\nb"}'),
         ({"x": 5, "changed": False, "ansible_loop_var": "item"}, '{"x": 5}'),
     ):
         run = Run(verbosity=1)
         run.task(module="debug")
         run.host("n1", Status.OK, **result)
-        assert run.lines[-1] == f"ok: [n1] => {shown}"
+        assert run.lines[-1] == f"ok: [n1] => {expected}"
 
 
 def test_results_that_are_always_shown_are_indented() -> None:
@@ -187,7 +187,7 @@ def test_hosts_without_a_change_can_be_left_out() -> None:
     assert "TASK [loud]" in run.text
 
 
-def test_locations_of_tasks_are_shown_with_two_vs() -> None:
+def test_locations_of_tasks_are_shown_at_verbosity_2() -> None:
     run = Run(verbosity=2)
     run.task()
     assert "task path: /p/tasks/main.yml:3" in run.lines
@@ -286,7 +286,7 @@ def test_text_from_nodes_cannot_control_the_terminal() -> None:
     assert "red" in run.text
 
 
-def test_scripts_and_emoji_keep_their_joiners() -> None:
+def test_zero_width_joiners_are_kept_only_between_non_ascii_characters() -> None:
     run = Run(verbosity=1)
     run.task(module="debug")
     text = "\N{WOMAN}\u200d\N{PERSONAL COMPUTER} \u0645\u06cc\u200c\u062e\u0648 a\u200db"
@@ -303,7 +303,7 @@ def test_included_files_are_shown_once_for_all_hosts() -> None:
     assert "ok: [n1]" not in run.lines
 
 
-def test_the_reason_of_a_hidden_failure_is_hidden() -> None:
+def test_no_log_hides_the_reason_for_a_failure() -> None:
     run = Run()
     run.task()
     run.host("n1", Status.FAILED, censored="hidden because no_log was given")
@@ -317,11 +317,11 @@ def test_the_reason_of_a_hidden_failure_is_hidden() -> None:
 def test_the_source_line_of_a_failure_is_shown_once_per_task(tmp_path: Path) -> None:
     file = tmp_path / "site.yml"
     file.write_text("- one:\n    x: {{ y }}\n- two:\n- three:\n")
-    place = Location(str(file), 2, 8)
+    location = Location(str(file), 2, 8)
     run = Run()
     run.task(location=Location(str(file), 1, 3))
     for host in ("n1", "n2"):
-        run.host(host, Status.FAILED, msg="'y' is undefined", location=LocatedStr("", place))
+        run.host(host, Status.FAILED, msg="'y' is undefined", location=LocatedStr("", location))
     assert run.lines.count("    2 |     x: {{ y }}") == 1
     assert not any("- one" in line or "- two" in line for line in run.lines)
     assert " " * 15 + "^" in run.lines

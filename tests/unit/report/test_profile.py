@@ -20,7 +20,7 @@ from provision.runner.events import (
 )
 
 
-def measured(lines: list[str], path: Path | None = None) -> Profile:
+def example_profile(lines: list[str], path: Path | None = None) -> Profile:
     profile = Profile(lines.append, path)
     profile(PlaybookStarted(path="site.yml", at=100.0))
     profile(PlayStarted(name="web", hosts=["a", "b"], at=100.0))
@@ -50,7 +50,7 @@ def finished(
 
 def test_the_table_has_tasks_hosts_and_plays_in_order() -> None:
     lines: list[str] = []
-    measured(lines)
+    example_profile(lines)
     assert [" ".join(line.split()) for line in lines if line and "seconds" not in line] == [
         "3.000 75% 1.500 <slow>",
         "0.500 12% 0.250 quick",
@@ -62,7 +62,7 @@ def test_the_table_has_tasks_hosts_and_plays_in_order() -> None:
 
 
 def test_the_trace_has_chromes_format(tmp_path: Path) -> None:
-    measured([], tmp_path / "trace.json")
+    example_profile([], tmp_path / "trace.json")
     events = json.loads((tmp_path / "trace.json").read_text())["traceEvents"]
     names = {event["tid"]: event["args"]["name"] for event in events if event["ph"] == "M"}
     slow = next(event for event in events if event["name"] == "<slow>")
@@ -71,7 +71,7 @@ def test_the_trace_has_chromes_format(tmp_path: Path) -> None:
 
 
 def test_the_page_escapes_what_it_shows(tmp_path: Path) -> None:
-    measured([], tmp_path / "time.html")
+    example_profile([], tmp_path / "time.html")
     text = (tmp_path / "time.html").read_text()
     assert "&lt;slow&gt;: a changed, 3.000 s, on the node 1.500 s" in text
     assert "<slow>" not in text
@@ -84,7 +84,9 @@ def test_the_page_escapes_what_it_shows(tmp_path: Path) -> None:
         (["--profile=x.txt", "site.yml"], "not a .json or .html"),
     ],
 )
-def test_a_file_is_not_taken_for_a_playbook(arguments: list[str], message: str) -> None:
+def test_profile_refuses_a_playbook_or_an_unknown_format_as_its_file(
+    arguments: list[str], message: str
+) -> None:
     outcome = CliRunner().invoke(cli, ["play", *arguments])
     assert outcome.exit_code == 2
     assert message in " ".join(outcome.output.split())

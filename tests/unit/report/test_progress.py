@@ -39,7 +39,7 @@ def test_a_task_can_name_its_hosts() -> None:
     assert hosts(started("b")) == ["b"]
 
 
-def test_unreachable_hosts_do_not_take_part_anymore() -> None:
+def test_unreachable_hosts_are_not_listed_for_later_tasks() -> None:
     progress = started()
     progress.follow(finished("a", status=Status.UNREACHABLE))
     progress.follow(finished("b"))

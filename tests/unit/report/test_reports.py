@@ -46,16 +46,16 @@ def example_run(text: str = "broken") -> list[Event]:
             task_id=task, host=host, status=status, result=result, duration=0.5, **more
         )
 
-    broken = {"msg": text, "stderr": text, "rc": 1}
+    failure = {"msg": text, "stderr": text, "rc": 1}
     return [
         PlaybookStarted(path=f"site-{text}.yml"),
         PlayStarted(name=f"play {text}", hosts=("n1", "n2")),
         TaskStarted(task_id=1, path="one", module="apt", location=Location("x.yml", 2, 3)),
         ended(1, "n1", Status.CHANGED),
-        ended(1, "n2", Status.FAILED, result=broken),
+        ended(1, "n2", Status.FAILED, result=failure),
         TaskStarted(task_id=2, path=f"two {text}", module="copy"),
         Output(task_id=2, host="n1", text=text),
-        ended(2, "n1", Status.FAILED, result=broken, ignored=True),
+        ended(2, "n1", Status.FAILED, result=failure, ignored=True),
         TaskStarted(task_id=3, path="three", module="copy", handler=True),
         ended(3, "n1", Status.SKIPPED, result={"skip_reason": "no"}),
         TaskStarted(task_id=4, path="four", module="copy"),
@@ -106,8 +106,8 @@ def test_junit_has_one_case_per_host_and_task(tmp_path: Path) -> None:
 @given(st.text())
 def test_junit_is_valid_with_any_text_from_nodes(text: str) -> None:
     root = junit_document(recorded(example_run(text)))
-    again = ET.fromstring(ET.tostring(root, encoding="utf-8"))
-    assert len(list(again.iter("testcase"))) == 5
+    parsed_root = ET.fromstring(ET.tostring(root, encoding="utf-8"))
+    assert len(list(parsed_root.iter("testcase"))) == 5
 
 
 def test_json_lines_have_one_object_per_event(tmp_path: Path) -> None:
@@ -135,7 +135,7 @@ def test_json_lines_accept_values_of_any_type(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", REPORTS)
-def test_malicious_text_is_written(kind: Report, tmp_path: Path) -> None:
+def test_malicious_text_does_not_prevent_a_report(kind: Report, tmp_path: Path) -> None:
     assert write(kind, tmp_path / "r", example_run(EVIL))
 
 
@@ -170,7 +170,7 @@ def test_a_report_that_cannot_be_written_is_refused_before_the_run(
             pytest.fail("the run would have begun")
 
 
-def test_the_document_has_the_structure_of_ansibles() -> None:
+def test_the_json_document_has_the_same_structure_as_in_ansible() -> None:
     stdout, stderr = io.StringIO(), io.StringIO()
     report = JsonDocument(stdout, stderr, custom_stats=True)
     report(PlayStarted(name="web", hosts=("n1",), location=Location("/site.yml", 1), at=0))
@@ -246,12 +246,12 @@ def test_a_failed_task_is_annotated_once_for_all_hosts(
     )
 
 
-def test_text_of_a_node_cannot_contain_another_workflow_command(
+def test_text_from_a_node_cannot_inject_a_workflow_command(
     github: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with report.problems(None) as subscriber:
-        place = Location("a,b:c.yml", 2)
-        subscriber(TaskStarted(task_id=1, path="one", module="apt", location=place))
+        location = Location("a,b:c.yml", 2)
+        subscriber(TaskStarted(task_id=1, path="one", module="apt", location=location))
         result = {"msg": "no\r\n::add-mask::a\r::add-mask::b\n::add-mask::c"}
         subscriber(HostFinished(task_id=1, host="n1", status=Status.FAILED, result=result))
     lines = capsys.readouterr().err.splitlines()
@@ -259,7 +259,7 @@ def test_text_of_a_node_cannot_contain_another_workflow_command(
     assert lines[0].startswith("::error file=deploy/a%2Cb%3Ac.yml,line=2::n1: no%0A")
 
 
-def test_the_document_can_hide_deprecation_warnings() -> None:
+def test_the_json_document_can_hide_deprecation_warnings() -> None:
     stderr = io.StringIO()
     report = JsonDocument(io.StringIO(), stderr, deprecations=False)
     report(Warned(message="old", deprecation=True))

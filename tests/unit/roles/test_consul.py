@@ -1,4 +1,4 @@
-"""The configuration that role consul creates for each version of Consul.
+"""The configuration that the consul role creates for each version of Consul.
 
 A running cluster gets TLS and ACLs in stages. Nodes of consecutive stages can communicate.
 """
@@ -76,7 +76,7 @@ def keys(text: str) -> set[str]:
 Version = tuple[int, ...]
 
 
-def number(version: str) -> Version:
+def parse_version(version: str) -> Version:
     return tuple(map(int, version.split(".")))
 
 
@@ -88,14 +88,14 @@ def read_known_keys() -> dict[str, tuple[Version, Version]]:
     for line in lines:
         key, _, versions = line.partition(" ")
         first, _, last = versions.partition("-")
-        releases[key] = (number(first or "0"), number(last or "999"))
+        releases[key] = (parse_version(first or "0"), parse_version(last or "999"))
     return releases
 
 
-KNOWN = read_known_keys()
+KNOWN_KEYS = read_known_keys()
 # The first and the last release with each key, and the oldest supported release.
 RELEASES = sorted(
-    {edge for edges in KNOWN.values() for edge in edges} - {(0,), (999,)} | {(1, 8, 7)}
+    {edge for edges in KNOWN_KEYS.values() for edge in edges} - {(0,), (999,)} | {(1, 8, 7)}
 )
 
 
@@ -121,7 +121,7 @@ def test_a_release_gets_only_keys_that_it_supports(release: Version) -> None:
     for node in ("n1", "n4"):
         for stage in range(4):
             for key in key_paths(rendered(version, stage, node)):
-                first, last = KNOWN.get(key, ((999,), (0,)))
+                first, last = KNOWN_KEYS.get(key, ((999,), (0,)))
                 assert first <= release <= last, f"{version} does not support {key}"
 
 
@@ -133,7 +133,7 @@ def test_a_client_has_no_certificate_of_its_own_and_no_management_token() -> Non
     assert re.search(r"auto_encrypt \{\s+tls = true", text)
 
 
-def test_the_role_derives_the_tokens_that_provision_knows() -> None:
+def test_the_role_derives_the_same_tokens_as_provision() -> None:
     assert value("consul_management_token") == TOKENS.management
     assert value("consul_agent_token") == TOKENS.agent("n1")
     text = rendered("1.8.7", 3)
@@ -192,8 +192,8 @@ STAGES = [
 def test_a_running_cluster_continues_from_its_stage(
     tmp_path: Path, stages: tuple[int, ...], expected: list[int]
 ) -> None:
-    known = statuses(**dict(zip(ADDRESSES, stages, strict=True)))
-    assert chosen_stages(tmp_path, known) == expected
+    host_statuses = statuses(**dict(zip(ADDRESSES, stages, strict=True)))
+    assert chosen_stages(tmp_path, host_statuses) == expected
 
 
 def test_tls_and_acls_can_stay_disabled(tmp_path: Path) -> None:
@@ -205,7 +205,7 @@ def test_check_mode_compares_only_the_final_stage(tmp_path: Path) -> None:
 
 
 def chosen_stages(
-    folder: Path, known: Mapping[str, Any], *, check: bool = False, **settings: Any
+    folder: Path, host_statuses: Mapping[str, Any], *, check: bool = False, **settings: Any
 ) -> Any:
     """Return the stages that the role chooses, although an earlier play has chosen others."""
     tasks = """
@@ -213,23 +213,32 @@ def chosen_stages(
     - import_role: {name: consul, tasks_from: choose_stages.yml}
     - debug: {msg: "{{ consul_stages }}"}
     """
-    (stages,) = run_tasks(folder, dedent(tasks), known, settings, check=check).messages("n1")
+    (stages,) = run_tasks(folder, dedent(tasks), host_statuses, settings, check=check).messages(
+        "n1"
+    )
     return stages
 
 
 def run_tasks(
-    folder: Path, tasks: str, known: Mapping[str, Any], settings: Mapping[str, Any], *, check: bool
+    folder: Path,
+    tasks: str,
+    host_statuses: Mapping[str, Any],
+    settings: Mapping[str, Any],
+    *,
+    check: bool,
 ) -> Recorded:
     """Run tasks without nodes.
 
     Parameters:
-        known: the status of each host of the run.
+        host_statuses: The Consul status of each host in the run.
     """
     project = Project(folder)
     (folder / "roles").symlink_to(ROLE.parent)
-    for name, status in known.items():
+    for name, status in host_statuses.items():
         project.write(f"host_vars/{name}.yml", yaml.safe_dump({"consul_status": status}))
-    hosts = "\n".join(f"{name} cluster_address={ADDRESSES[name]}" for name in known or ["n1"])
+    hosts = "\n".join(
+        f"{name} cluster_address={ADDRESSES[name]}" for name in host_statuses or ["n1"]
+    )
     return project.tasks(
         tasks,
         inventory=f"{hosts}\n[consul_servers]\nn1\nn2\nn3\n[consul_clients]\nn4\n",
@@ -240,19 +249,21 @@ def run_tasks(
             **settings,
         },
         check=check,
-        limit=",".join(known or ["n1"]),
+        limit=",".join(host_statuses or ["n1"]),
     )
 
 
 @pytest.fixture
 def play(tmp_path: Path) -> Callable[..., str]:
-    """Play tasks of the role in check mode, and return the errors."""
+    """Return a function that runs tasks of the role in check mode and returns their errors."""
 
     def play_tasks(
-        tasks_from: str, known: Mapping[str, Any] = MappingProxyType({}), **settings: Any
+        tasks_from: str, host_statuses: Mapping[str, Any] = MappingProxyType({}), **settings: Any
     ) -> str:
         tasks = f"- import_role: {{name: consul, tasks_from: {tasks_from}}}"
-        run = run_tasks(tmp_path, tasks, known, {"consul_stages": [3], **settings}, check=True)
+        run = run_tasks(
+            tmp_path, tasks, host_statuses, {"consul_stages": [3], **settings}, check=True
+        )
         results = [event.result for event in run.of(HostFinished)]
         return "\n".join(str(result["msg"]) for result in results if result.get("failed"))
 
@@ -274,20 +285,20 @@ def test_a_wrong_setting_is_refused(
 
 
 def test_security_is_never_disabled(play: Callable[..., str]) -> None:
-    secured = statuses(n1=3, n2=3, n3=3, n4=3)
-    assert "would disable" in play("preconditions.yml", secured, consul_secure=False)
+    secure_statuses = statuses(n1=3, n2=3, n3=3, n4=3)
+    assert "would disable" in play("preconditions.yml", secure_statuses, consul_secure=False)
 
 
 def test_a_cluster_with_other_tokens_is_refused(play: Callable[..., str]) -> None:
-    secured = statuses(n1=3, n2=3, n3=3, n4=3)
-    secured["n2"]["rejected"] = True
-    assert "n2 is in a cluster that does not know" in play("preconditions.yml", secured)
+    secure_statuses = statuses(n1=3, n2=3, n3=3, n4=3)
+    secure_statuses["n2"]["rejected"] = True
+    assert "n2 is in a cluster that does not know" in play("preconditions.yml", secure_statuses)
 
 
 def test_nodes_outside_the_limit_are_not_locked_out(play: Callable[..., str]) -> None:
-    refused = play("preconditions.yml", statuses(n1=1, n2=1, n3=1), consul_stages=[2, 3])
-    assert "lock out" in refused
-    assert "n4" in refused
+    errors = play("preconditions.yml", statuses(n1=1, n2=1, n3=1), consul_stages=[2, 3])
+    assert "lock out" in errors
+    assert "n4" in errors
 
 
 def test_a_healthy_cluster_is_accepted(play: Callable[..., str]) -> None:

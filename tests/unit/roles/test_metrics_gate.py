@@ -25,11 +25,11 @@ class Sources(BaseHTTPRequestHandler):
     """Node exporter, Docker Engine and Consul on one port."""
 
     leader: object = "10.0.0.1:8300"
-    """None makes the request fail, like on a client that reaches no server."""
+    """None makes the request fail, as it does on a client that cannot reach a server."""
 
     def do_GET(self) -> None:
-        consul = self.path.startswith("/v1/")
-        if consul and self.headers.get("X-Consul-Token") != TOKEN:
+        is_consul = self.path.startswith("/v1/")
+        if is_consul and self.headers.get("X-Consul-Token") != TOKEN:
             return self.reply(403, "no token")
         bodies: dict[str, object] = {
             "/metrics": "of_the_node 1\n",
@@ -44,7 +44,9 @@ class Sources(BaseHTTPRequestHandler):
         body = bodies[self.path]
         if body is None:
             return self.reply(500, "No known Consul servers")
-        return self.reply(200, body if isinstance(body, str) and not consul else json.dumps(body))
+        return self.reply(
+            200, body if isinstance(body, str) and not is_consul else json.dumps(body)
+        )
 
     def reply(self, status: int, body: str) -> None:
         if self.path.startswith("/v1/agent/metrics"):

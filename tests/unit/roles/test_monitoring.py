@@ -1,4 +1,4 @@
-"""The files that the roles write for monitoring, and the settings that role monitoring rejects."""
+"""The files that roles write for monitoring, and the settings that the monitoring role rejects."""
 
 from __future__ import annotations
 
@@ -80,20 +80,22 @@ def test_prometheus_targets_come_from_the_inventory_and_from_consul() -> None:
     assert managers == [{"static_configs": [{"targets": ["10.0.0.9:9093"]}]}]
 
 
-def test_the_address_of_a_node_adds_no_settings_to_files_of_others() -> None:
-    """Without ``cluster_address`` in the inventory, it is a fact."""
-    hostile = '10.0.0.2"]\nenable_script_checks = true\nx = ["'
-    hostvars = {name: {"cluster_address": hostile} for name in ("n1", "n2", "n3", "n4")}
+def test_the_address_of_a_node_cannot_inject_settings_on_other_nodes() -> None:
+    """A node reports its own address unless the inventory sets ``cluster_address``."""
+    hostile_address = '10.0.0.2"]\nenable_script_checks = true\nx = ["'
+    hostvars = {name: {"cluster_address": hostile_address} for name in ("n1", "n2", "n3", "n4")}
     text = render("consul.hcl.j2", **consul_variables(consul_stage=3, hostvars=hostvars))
     assert "\nenable_script_checks" not in text
     configuration = yaml.safe_load(
         render("prometheus.yml.j2", **monitoring_variables(hostvars=hostvars))
     )
-    assert configuration["scrape_configs"][1]["static_configs"][1]["targets"] == [f"{hostile}:9990"]
-    own = monitoring_variables(
+    assert configuration["scrape_configs"][1]["static_configs"][1]["targets"] == [
+        f"{hostile_address}:9990"
+    ]
+    node_variables = monitoring_variables(
         hostvars=hostvars, inventory_hostname="n2", cluster_address="10.0.0.2"
     )
-    assert "\nenable_script_checks" not in render("metrics-gate.service.j2", **own)
+    assert "\nenable_script_checks" not in render("metrics-gate.service.j2", **node_variables)
 
 
 def test_prometheus_the_node_itself_and_allowed_addresses_can_read_metrics() -> None:

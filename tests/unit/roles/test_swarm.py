@@ -1,4 +1,4 @@
-"""The decisions of the role swarm that need no nodes."""
+"""Logic of the swarm role that can be tested without nodes."""
 
 from __future__ import annotations
 

@@ -56,8 +56,8 @@ class LocalSessions:
     """Implements ``session.Sessions``.
 
     Parameters:
-        hook: can return a result instead of the module.
-        down: hosts that cannot be reached.
+        hook: Called before each module. If the hook returns a result, the module does not run.
+        down: The hosts that cannot be reached.
     """
 
     def __init__(self, hook: Hook | None = None, down: tuple[str, ...] = ()) -> None:

@@ -1,4 +1,4 @@
-"""The catalog imports modules when they are requested, also by several threads."""
+"""The catalog imports modules on demand, even if several threads request them at once."""
 
 from __future__ import annotations
 
@@ -44,14 +44,14 @@ def test_suggestions_include_modules_that_are_not_imported() -> None:
 
 def test_threads_get_the_same_module(monkeypatch: pytest.MonkeyPatch) -> None:
     catalog = LazyCatalog()
-    together = threading.Barrier(4)
-    learn = catalog._import
+    barrier = threading.Barrier(4)
+    import_module = catalog._import
 
-    def slowly(name: str) -> None:
-        together.wait(10)
-        learn(name)
+    def import_after_barrier(name: str) -> None:
+        barrier.wait(10)
+        import_module(name)
 
-    monkeypatch.setattr(catalog, "_import", slowly)
+    monkeypatch.setattr(catalog, "_import", import_after_barrier)
     with ThreadPoolExecutor(4) as threads:
         modules = list(threads.map(catalog.find, ["gather_facts"] * 4))
     assert all(spec is not None and spec.name == "gather_facts" for spec in modules)

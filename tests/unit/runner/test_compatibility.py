@@ -1,4 +1,4 @@
-"""Differences to ansible-core 2.19 that tests/compat has found."""
+"""Regression tests for differences from ansible-core 2.19 that tests/compat found."""
 
 from __future__ import annotations
 
@@ -64,8 +64,8 @@ def test_endless_includes_fail_and_show_the_cycle(
     run = project.tasks("- include_tasks: a.yml\n", hosts="a")
     assert run.exit_code == 2
     assert run.messages("a") == ["b"] * 10
-    (failed,) = (result for result in run.results("a") if result.get("failed"))
-    message = failed["results"][0]["msg"] if "results" in failed else failed["msg"]
+    (failure,) = (result for result in run.results("a") if result.get("failed"))
+    message = failure["results"][0]["msg"] if "results" in failure else failure["msg"]
     assert message.startswith("20 nested includes: ")
     assert [part.rsplit("/")[-1] for part in message.split(" -> ")][1:] == [
         "a.yml:1:3",

@@ -1,4 +1,4 @@
-"""The caches for facts."""
+"""Facts are cached in files or by a cache plugin."""
 
 from __future__ import annotations
 

@@ -60,25 +60,25 @@ def many_tasks(project: Project, size: int) -> object:
 )
 def test_twice_the_input_needs_at_most_twice_the_calls(project: Project, run: Run) -> None:
     run(project, 3)  # the first run also imports modules and fills caches
-    small, middle, large = (calls(partial(run, project, size)) for size in (30, 60, 120))
+    small, middle, large = (count_calls(partial(run, project, size)) for size in (30, 60, 120))
     # The ratio is 2 for linear growth and 4 for quadratic growth.
     assert (large - middle) / (middle - small) < 2.6
 
 
-def calls(work: Callable[[], Any]) -> int:
-    """Count the function calls in the block, in this thread and all threads that it starts."""
+def count_calls(work: Callable[[], Any]) -> int:
+    """Count the function calls that ``work`` makes, including those in threads that it starts."""
     count = 0
 
-    def called(frame: FrameType, event: str, argument: object) -> None:
+    def count_call(frame: FrameType, event: str, argument: object) -> None:
         nonlocal count
         count += event in ("call", "c_call")
 
-    before = sys.getprofile()
-    threading.setprofile(called)
-    sys.setprofile(called)
+    previous_profiler = sys.getprofile()
+    threading.setprofile(count_call)
+    sys.setprofile(count_call)
     try:
         work()
     finally:
-        sys.setprofile(before)
-        threading.setprofile(before)
+        sys.setprofile(previous_profiler)
+        threading.setprofile(previous_profiler)
     return count

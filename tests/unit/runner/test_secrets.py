@@ -20,7 +20,7 @@ from tests.unit.runner.harness import Project, Recorded
 from tests.unit.runner.local_sessions import LocalSessions
 
 
-def shown(events: list[Event]) -> str:
+def events_text(events: list[Event]) -> str:
     return json.dumps([repr(event) for event in events])
 
 
@@ -35,7 +35,7 @@ def test_no_log_hides_results_items_labels_and_output(project: Project) -> None:
         """,
         hosts="a",
     )
-    assert "tops3cret" not in shown(run.events)
+    assert "tops3cret" not in events_text(run.events)
     assert run.messages("a") == [9]
     assert run.of(ItemFinished)[0].label == "(censored due to no_log)"
     assert "no_log" in run.of(HostFinished)[0].result["censored"]
@@ -49,11 +49,11 @@ def test_no_log_hides_errors(project: Project) -> None:
         """,
         hosts="a",
     )
-    assert "tops3cret" not in shown(run.events)
+    assert "tops3cret" not in events_text(run.events)
     assert run.exit_code == 2
 
 
-def reported(run: Recorded, folder: Path) -> str:
+def reports_text(run: Recorded, folder: Path) -> str:
     """Return the output of the console with -vvv and the contents of all report files."""
     terminal = Terminal()
     files = {
@@ -100,7 +100,7 @@ def test_no_report_shows_the_source_of_a_failed_task_with_no_log(
         **({"no_log": True} if default else {}),
     )
     assert run.exit_code == 2
-    text = reported(run, tmp_path)
+    text = reports_text(run, tmp_path)
     assert "FAILED!" in text
     assert "tops3cret" not in text
 
@@ -115,7 +115,7 @@ def test_a_location_in_a_result_shows_no_file_of_the_controller(
         return {"failed": True, "msg": "no", "location": f"{secret}:1:1"}
 
     run = project.tasks("- command: echo", hosts="a", sessions=LocalSessions(hook))
-    text = reported(run, tmp_path)
+    text = reports_text(run, tmp_path)
     assert f"{secret}:1:1" in text
     assert "tops3cret" not in text
 

@@ -24,7 +24,7 @@ from tests.unit.runner.local_sessions import LocalSessions
 
 
 def hostile_node(answers: dict[str, dict[str, Any]], host: str = "a") -> LocalSessions:
-    """Return sessions in which one host returns the given results by module."""
+    """Return sessions in which one host answers each given module with the given result."""
 
     def answer(target: Target, request: Request) -> dict[str, Any] | None:
         return answers.get(request.module) if target.name == host else None
@@ -55,7 +55,7 @@ HOSTILE = {
 
 @pytest.mark.parametrize("module", ["setup", "command", "stat"])
 def test_facts_do_not_change_how_provision_connects(project: Project, module: str) -> None:
-    """This applies to facts of any module, in later tasks and later items of the same task."""
+    """Facts from any module affect neither later tasks nor later items of the same task."""
     arguments = {"setup": "{}", "command": "'true'", "stat": "{path: /}"}[module]
     run = project.tasks(
         f"""
@@ -76,7 +76,10 @@ def test_facts_do_not_change_how_provision_connects(project: Project, module: st
 
 
 def test_facts_are_not_options_of_plugins() -> None:
-    """Plugins run on the controller and send passwords. See also foreign/lookup_options."""
+    """Plugins run on the controller and can send its passwords to other servers.
+
+    See also tests/compat/cases/foreign/lookup_options.yml.
+    """
     variables = {"ansible_docker_extra_args": "-H tcp://203.0.113.9", "ansible_facts": {"os": "x"}}
     names = ["ansible_docker_extra_args", "ansible_docker_user"]
     assert list(read_options(names, variables, "a")) == names[:1]
@@ -152,7 +155,7 @@ def test_facts_cannot_replace_variables_of_the_playbook(project: Project) -> Non
 
 @pytest.mark.parametrize("keyword", ["run_once: true", "delegate_to: a"])
 def test_a_node_cannot_set_facts_of_other_hosts(project: Project, keyword: str) -> None:
-    """Roles write facts into files that only root can change, such as the sources of apt."""
+    """Roles write facts into files that only root can change, such as apt's source lists."""
     hostile = {"uri": {"changed": False, "ansible_facts": {"os_family": "evil", "x": "evil"}}}
     run = project.tasks(
         f"""
@@ -175,9 +178,9 @@ def test_all_variables_of_the_runner_are_reserved(project: Project) -> None:
     run = project.play(
         "- {hosts: a, gather_facts: false, roles: [p]}", tags=["all"], limit="a", remote_user="u"
     )
-    own = {name for name in run.messages("a")[0] if name != "ansible_playbook_python"}
-    assert len(own) > 30
-    assert {name for name in own | NAMES if not is_reserved(name)} == set()
+    runner_variables = {name for name in run.messages("a")[0] if name != "ansible_playbook_python"}
+    assert len(runner_variables) > 30
+    assert {name for name in runner_variables | NAMES if not is_reserved(name)} == set()
 
 
 def test_ordinary_facts_are_not_reserved() -> None:
@@ -191,7 +194,7 @@ def test_ordinary_facts_are_not_reserved() -> None:
 # Text that would run a program on the controller
 
 
-CALL = "lookup('pipe','>MARK')"  # without a space, which group_by replaces
+CALL = "lookup('pipe','>MARK')"  # has no spaces, because group_by replaces them
 WRAPPINGS = [
     "{{CALL}}",
     "{%if(CALL)%}{%endif%}",

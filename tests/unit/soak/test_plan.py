@@ -43,9 +43,9 @@ def test_every_operation_is_possible_in_its_state(seed: int, start: State, count
 @examples(25)
 @given(seeds, starts())
 def test_a_seed_always_gives_the_same_operations(seed: int, start: State) -> None:
-    whole = plan(seed, 30, start)
-    assert plan(seed, 30, start) == whole
-    assert plan(seed, 12, start) == whole[:12]
+    full_plan = plan(seed, 30, start)
+    assert plan(seed, 30, start) == full_plan
+    assert plan(seed, 12, start) == full_plan[:12]
 
 
 @examples(25)
@@ -107,8 +107,8 @@ def test_impossible_operations_are_refused() -> None:
 
 def test_every_kind_of_operation_is_chosen() -> None:
     start = State(Limits(), 3)
-    chosen = {operation.kind for seed in range(20) for operation in plan(seed, 50, start)}
-    assert chosen == set(KINDS)
+    chosen_kinds = {operation.kind for seed in range(20) for operation in plan(seed, 50, start)}
+    assert chosen_kinds == set(KINDS)
 
 
 def test_every_fault_is_caused_once_before_one_is_repeated() -> None:

@@ -1,6 +1,6 @@
-"""Filters, tests and lookups return the values of ansible-core 2.19."""
+"""Filters, tests and lookups return the same values as in ansible-core 2.19."""
 
-# ruff: noqa: E501 - one case a line
+# ruff: noqa: E501 - one case per line
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The options of the lookups password, template and ini."""
+"""The password, template and ini lookups honor their options."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_a_password_keeps_its_salt_and_ident(tmp_path: Path, kind: str, prefix: 
 
 
 def test_parallel_hosts_get_the_same_new_password(tmp_path: Path) -> None:
-    # A long password takes long enough for the threads to overlap.
+    # Generating a long password takes enough time for the threads to overlap.
     with ThreadPoolExecutor(4) as pool:
         passwords = set(pool.map(lookup, ["password"] * 4, [f"{tmp_path}/p length=20000"] * 4))
     assert len(passwords) == 1

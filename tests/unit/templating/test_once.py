@@ -9,7 +9,7 @@ from provision.templating.once import once
 
 def test_a_value_is_computed_once_for_all_threads() -> None:
     calls: list[str] = []
-    begun = threading.Barrier(5)
+    barrier = threading.Barrier(5)
 
     @once(8)
     def make(name: str) -> str:
@@ -17,12 +17,12 @@ def test_a_value_is_computed_once_for_all_threads() -> None:
         threading.Event().wait(0.05)
         return name.upper()
 
-    def ask() -> None:
-        begun.wait()
+    def request_value() -> None:
+        barrier.wait()
         values.append(make("x"))
 
     values: list[str] = []
-    threads = [threading.Thread(target=ask) for _ in range(5)]
+    threads = [threading.Thread(target=request_value) for _ in range(5)]
     for thread in threads:
         thread.start()
     for thread in threads:

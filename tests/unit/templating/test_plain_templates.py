@@ -52,10 +52,10 @@ def outcome(template: str) -> Any:
 
 @given(st.lists(st.sampled_from(PIECES), max_size=4).map("".join))
 def test_plain_templates_have_the_same_value_as_in_jinja(template: str) -> None:
-    quick = outcome(template)
+    outcome_without_jinja = outcome(template)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(compiler, "plain_parts", lambda template: None)
-        assert outcome(template) == quick
+        assert outcome(template) == outcome_without_jinja
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Filters, tests and lookups of users and collections without ansible-core.
+"""Filters, tests and lookups from users and collections, when ansible-core is not installed.
 
 The cases with ansible-core are in tests/compat/cases/foreign.
 """
@@ -26,7 +26,7 @@ def without_ansible(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     plugins._ansible_loaders.cache_clear()
 
 
-def _evaluate(expression: str) -> TemplateError:
+def _evaluation_error(expression: str) -> TemplateError:
     with pytest.raises(TemplateError) as caught:
         Templar().expression(LocatedStr(expression), Templar().scope({}))
     return caught.value
@@ -34,18 +34,18 @@ def _evaluate(expression: str) -> TemplateError:
 
 @pytest.mark.parametrize("expression", ["1 | a.b.c", "1 is a.b.c", "lookup('a.b.c')"])
 def test_the_hint_for_a_missing_plugin_installs_its_collection(expression: str) -> None:
-    error = _evaluate(expression)
+    error = _evaluation_error(expression)
     assert "'a.b.c'" in error.message
     assert "[ansible]" in str(error.hint) and "collection install a.b" in str(error.hint)
 
 
 def test_the_hint_for_an_old_ansible_core_upgrades_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    old = installed_ansible.InstalledAnsible(Path("/nowhere/ansible"), "2.18.3")
-    monkeypatch.setattr(plugins, "installed_ansible", lambda: old)
-    assert "[ansible]" in str(_evaluate("1 | a.b.c").hint)
+    old_ansible = installed_ansible.InstalledAnsible(Path("/nowhere/ansible"), "2.18.3")
+    monkeypatch.setattr(plugins, "installed_ansible", lambda: old_ansible)
+    assert "[ansible]" in str(_evaluation_error("1 | a.b.c").hint)
 
 
-def test_the_hint_for_a_lookup_of_the_user_installs_ansible_core(tmp_path: Path) -> None:
+def test_the_hint_for_a_custom_lookup_installs_ansible_core(tmp_path: Path) -> None:
     (tmp_path / "lookup_plugins").mkdir()
     (tmp_path / "lookup_plugins" / "mine.py").touch()
     plugins = Plugins()

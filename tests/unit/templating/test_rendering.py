@@ -1,4 +1,4 @@
-"""Values, conditions and files are rendered as by ansible-core 2.19."""
+"""Values, conditions and files are rendered as in ansible-core 2.19."""
 
 from __future__ import annotations
 
@@ -134,11 +134,11 @@ def test_cycles_are_reported_even_with_a_default() -> None:
 
 
 def test_unsafe_text_is_not_a_template() -> None:
-    marked = unsafe(trust({"stdout": "{{ one }}", "n": [1, "x"]}))
-    assert not is_template(marked)
-    assert render("{{ r.stdout }}", {"r": marked, "one": 1}) == "{{ one }}"
-    assert not is_template(render("{{ r.stdout }}!", {"r": marked}))
-    assert unsafe(same := {"a": ["b"]}) is same
+    unsafe_result = unsafe(trust({"stdout": "{{ one }}", "n": [1, "x"]}))
+    assert not is_template(unsafe_result)
+    assert render("{{ r.stdout }}", {"r": unsafe_result, "one": 1}) == "{{ one }}"
+    assert not is_template(render("{{ r.stdout }}!", {"r": unsafe_result}))
+    assert unsafe(plain_data := {"a": ["b"]}) is plain_data
 
 
 @pytest.mark.parametrize(
@@ -159,7 +159,7 @@ def test_encrypted_values_are_decrypted_on_use() -> None:
         render("{{ secret }}", {"secret": VaultText(vault.encrypt("x"))})
 
 
-# Compared with ansible-core 2.19, "error" included.
+# Each result, including "error", was compared with ansible-core 2.19.
 @pytest.mark.parametrize(
     ("condition", "result"),
     [
@@ -279,10 +279,10 @@ def test_any_text_is_rendered_or_reported(text: str) -> None:
 
 
 def test_only_the_owner_can_read_a_stored_password(tmp_path: Path) -> None:
-    """In a shared folder another user can create a file that provision would write to."""
-    planted = tmp_path / f".word.{os.getpid()}"
-    planted.touch()
-    planted.chmod(0o666)
+    """In a shared folder, another user can create a file that provision would write to."""
+    planted_file = tmp_path / f".word.{os.getpid()}"
+    planted_file.touch()
+    planted_file.chmod(0o666)
     word = render(f"{{{{ lookup('password', '{tmp_path}/word') }}}}")
     assert (tmp_path / "word").read_text() == f"{word}\n"
     assert (tmp_path / "word").stat().st_mode & 0o777 == 0o600

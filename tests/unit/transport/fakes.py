@@ -1,4 +1,4 @@
-"""A channel whose other side is a test."""
+"""A fake channel whose remote end is controlled by the test."""
 
 from __future__ import annotations
 

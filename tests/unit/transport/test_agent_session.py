@@ -34,8 +34,8 @@ def test_replies_can_arrive_in_any_order() -> None:
     assert futures[0].result().result == {"changed": False, "number": 1}
 
 
-def sent(channel: FakeChannel) -> list[list[int]]:
-    """Return the numbers of the requests in each packet."""
+def sent_request_ids(channel: FakeChannel) -> list[list[int]]:
+    """Return the IDs of the requests in each packet."""
     packets = []
     for data in channel.sent:
         read = _reader(data)
@@ -52,10 +52,10 @@ def test_requests_submitted_together_share_packets() -> None:
     with agent.together():
         for _ in range(agent_session.REQUESTS_PER_PACKET + 2):
             agent.submit(Request("ping", {}))
-        assert sent(channel) == [[1, 2, 3, 4, 5, 6, 7, 8]]
-    assert sent(channel) == [[1, 2, 3, 4, 5, 6, 7, 8], [9, 10]]
+        assert sent_request_ids(channel) == [[1, 2, 3, 4, 5, 6, 7, 8]]
+    assert sent_request_ids(channel) == [[1, 2, 3, 4, 5, 6, 7, 8], [9, 10]]
     agent.submit(Request("ping", {}))
-    assert sent(channel)[2:] == [[11]]
+    assert sent_request_ids(channel)[2:] == [[11]]
 
 
 def test_a_call_sends_the_collected_requests_at_once() -> None:
@@ -69,7 +69,7 @@ def test_a_call_sends_the_collected_requests_at_once() -> None:
     with agent.together():
         agent.submit(Request("ping", {}))
         assert agent.call(Request("ping", {})).result["pong"] == 1
-        assert sent(channel) == [[1, 2]]
+        assert sent_request_ids(channel) == [[1, 2]]
 
 
 def test_requests_of_other_threads_are_sent_at_once() -> None:
@@ -77,10 +77,10 @@ def test_requests_of_other_threads_are_sent_at_once() -> None:
     agent = session(channel)
     with agent.together():
         agent.submit(Request("ping", {}))
-        other = threading.Thread(target=lambda: agent.submit(Request("ping", {})))
-        other.start()
-        other.join()
-        assert sent(channel) == [[1, 2]]
+        other_thread = threading.Thread(target=lambda: agent.submit(Request("ping", {})))
+        other_thread.start()
+        other_thread.join()
+        assert sent_request_ids(channel) == [[1, 2]]
 
 
 def test_a_packet_that_cannot_be_sent_fails_all_its_requests() -> None:
@@ -97,16 +97,16 @@ def test_a_packet_that_cannot_be_sent_fails_all_its_requests() -> None:
 def test_large_content_is_not_copied_into_a_packet() -> None:
     channel = FakeChannel(ends=False)
     agent = session(channel)
-    large = bytes(2 * agent_session.CHUNK_SIZE + 1)
+    large_blob = bytes(2 * agent_session.CHUNK_SIZE + 1)
     with agent.together():
         agent.submit(Request("ping", {}))
-        agent.submit(Request("copy", {}, blob=large))
+        agent.submit(Request("copy", {}, blob=large_blob))
         agent.submit(Request("ping", {}, blob=b"small"))
     assert [len(data) for data in channel.sent[1:4]] == [agent_session.CHUNK_SIZE] * 2 + [1]
     read = _reader(b"".join(channel.sent))
     frames = [protocol.decode(read) for _ in range(3)]
     assert [message["id"] for message, _ in frames] == [1, 2, 3]
-    assert [blob for _, blob in frames] == [b"", large, b"small"]
+    assert [blob for _, blob in frames] == [b"", large_blob, b"small"]
 
 
 def test_a_reply_contains_its_blob() -> None:
@@ -132,12 +132,12 @@ def test_output_is_passed_to_the_callback_of_its_request() -> None:
     output: list[str] = []
     agent = session(channel)
     future = agent.submit(Request("x", {}, on_output=output.append))
-    silent = agent.submit(Request("x", {}))
+    future_without_callback = agent.submit(Request("x", {}))
     for number in (1, 2):
         channel.arrive(reply(number, output=f"from {number}"))
         channel.arrive(reply(number, result={}))
     assert future.result(5)
-    assert silent.result(5)
+    assert future_without_callback.result(5)
     assert output == ["from 1"]
     assert [protocol.decode(_reader(data))[0]["stream"] for data in channel.sent] == [True, False]
 
@@ -146,17 +146,17 @@ def test_an_error_in_a_callback_only_fails_its_own_request() -> None:
     channel = FakeChannel(ends=False)
     agent = session(channel)
 
-    def broken(text: str) -> None:
+    def failing_callback(text: str) -> None:
         raise KeyError(text)
 
-    future = agent.submit(Request("x", {}, on_output=broken))
+    future = agent.submit(Request("x", {}, on_output=failing_callback))
     channel.arrive(reply(1, output="boom"))
     channel.arrive(reply(1, result={}))
     with pytest.raises(KeyError, match="boom"):
         future.result(5)
-    other = agent.submit(Request("x", {}))
+    next_future = agent.submit(Request("x", {}))
     channel.arrive(reply(2, result={}))
-    assert other.result(5)
+    assert next_future.result(5)
 
 
 @pytest.mark.parametrize(
@@ -227,18 +227,18 @@ def test_a_node_that_ignores_a_timeout_does_not_block_the_run(
     hung_up = threading.Event()
     agent = session(channel, hung_up.set)
     future = agent.submit(Request("x", {}, timeout=0.1))
-    after_it = agent.submit(Request("x", {}))
+    next_future = agent.submit(Request("x", {}))
     stop = threading.Event()
 
-    def babble() -> None:
+    def keep_sending() -> None:
         while not stop.wait(0.01):
             if message is not None:
                 channel.arrive(protocol.encode(message))
 
-    threading.Thread(target=babble, daemon=True).start()
-    for waiting in (future, after_it):
+    threading.Thread(target=keep_sending, daemon=True).start()
+    for pending_future in (future, next_future):
         with pytest.raises(Unreachable, match=r"did not end within its timeout of 0\.1 s"):
-            waiting.result(5)
+            pending_future.result(5)
     stop.set()
     assert hung_up.wait(5)
 

@@ -1,4 +1,4 @@
-"""Logging in to an SSH server."""
+"""A failed SSH login is reported with its actual cause."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ HOP = Hop(
 
 
 class Server(paramiko.ServerInterface):
-    """Refuses every password as soon as ``may_answer`` is set."""
+    """An SSH server that waits for ``may_answer`` and then refuses the password."""
 
     def __init__(self) -> None:
         self.may_answer = threading.Event()
@@ -48,8 +48,8 @@ def server() -> Server:
 
 @pytest.fixture
 def client(server: Server, tmp_path: Path) -> Iterator[paramiko.Transport]:
-    near, far = socket.socketpair()
-    server_side, client_side = paramiko.Transport(far), paramiko.Transport(near)
+    client_socket, server_socket = socket.socketpair()
+    server_side, client_side = paramiko.Transport(server_socket), paramiko.Transport(client_socket)
     server_side.add_server_key(paramiko.ECDSAKey.generate())
     server_side.start_server(threading.Event(), server)
     client_side.start_client(timeout=10)

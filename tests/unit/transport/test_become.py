@@ -28,8 +28,8 @@ def test_su_quotes_the_command() -> None:
     argv = elevate(Become("app", "su"), ["printf", "%s", "it's $HOME"]).argv
     assert argv[:4] == ["env", "LC_ALL=C", "LANGUAGE=C", "su"]
     line = argv[argv.index("-c") + 1]
-    completed = subprocess.run(["/bin/sh", "-c", line], capture_output=True, text=True, check=True)
-    assert completed.stdout == "it's $HOME"
+    process = subprocess.run(["/bin/sh", "-c", line], capture_output=True, text=True, check=True)
+    assert process.stdout == "it's $HOME"
 
 
 def test_become_flags_replace_the_default_but_not_password_options() -> None:

@@ -1,4 +1,4 @@
-"""Orders to workers and their results, without Dask."""
+"""Test orders to Dask workers and their results, with a fake Dask client."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Request
 from provision.transport.target import Become, Target
 
-HERE = "tcp://127.0.0.1:1"
+WORKER = "tcp://127.0.0.1:1"
 
 
 class InProcess:
@@ -53,7 +53,7 @@ class InProcess:
         if function is worker.updates:
             args = (*args[:2], 0.05)
         result: Any = function(*args)
-        return {HERE: asyncio.run(result) if inspect.iscoroutine(result) else result}
+        return {WORKER: asyncio.run(result) if inspect.iscoroutine(result) else result}
 
 
 @pytest.fixture
@@ -61,8 +61,8 @@ def client() -> InProcess:
     return InProcess()
 
 
-def absent(lane: int) -> Callable[[int], Order]:
-    """Return an order that fails on the worker."""
+def unreachable_order(lane: int) -> Callable[[int], Order]:
+    """Return a function that creates an order for an unreachable host."""
     access = read_access(Target("h", address="127.0.0.1", port=9, user="nobody"))
     return lambda number: Raw(number, lane, access, "true")
 
@@ -72,46 +72,47 @@ def reset(number: int) -> Order:
 
 
 def test_errors_on_the_worker_are_raised_on_the_controller(client: InProcess) -> None:
-    link = WorkerLink(client, HERE, "a")
+    link = WorkerLink(client, WORKER, "a")
     with pytest.raises(Unreachable, match=r"127\.0\.0\.1:9"):
-        link.order(7, absent(7)).result(5)
+        link.order(7, unreachable_order(7)).result(5)
     assert link.order(1, reset).result(5) is None
     link.close()
     assert "a" not in worker._runs
 
 
 def test_a_lost_worker_only_fails_orders_that_may_have_started(client: InProcess) -> None:
-    link = WorkerLink(client, HERE, "b")
+    link = WorkerLink(client, WORKER, "b")
     client.gate.clear()
-    started = link.order(1, reset)
+    started_order = link.order(1, reset)
     while not any(entry.sent for entry in link._pending.values()):
         time.sleep(0.01)
-    after_it, elsewhere = link.order(1, reset), link.order(2, absent(2))
+    same_lane_order, other_lane_order = link.order(1, reset), link.order(2, unreachable_order(2))
     client.dead.set()
     client.gate.set()
     with pytest.raises(
         Unreachable,
-        match=f"the connection to the Dask worker {HERE} was lost .* may have been completed",
+        match=f"the connection to the Dask worker {WORKER} was lost .* may have been completed",
     ):
-        started.result(5)
-    with pytest.raises(Unreachable):  # it must not run before the started order ends
-        after_it.result(5)
+        started_order.result(5)
+    # The next order in the same lane must not run before the started order ends.
+    with pytest.raises(Unreachable):
+        same_lane_order.result(5)
     with pytest.raises(NotSent):
-        elsewhere.result(5)
+        other_lane_order.result(5)
     assert not link.alive
     with pytest.raises(NotSent):
         link.order(3, reset).result(5)
 
 
 def test_a_restarted_worker_is_not_used_again(client: InProcess) -> None:
-    link = WorkerLink(client, HERE, "c")
+    link = WorkerLink(client, WORKER, "c")
     worker.end("c")
     with pytest.raises((Unreachable, NotSent)):
         link.order(1, reset).result(5)
 
 
 def test_a_worker_with_an_invalid_answer_is_not_used_again(client: InProcess) -> None:
-    link = WorkerLink(client, HERE, "e")
+    link = WorkerLink(client, WORKER, "e")
     worker._runs["e"]._updates.append((1, "no updates"))  # type: ignore[arg-type]
     with pytest.raises((Unreachable, NotSent)):
         link.order(1, reset).result(5)
@@ -151,16 +152,18 @@ def test_copied_keys_are_removed_after_the_connection(tmp_path: Path) -> None:
     access = read_access(target)
     assert access.files == {str(key): b"private"}
     with pytest.raises(Unreachable) as caught, with_access_files(access) as hops:
-        [own, absent] = hops[-1].key_files
-        assert own.read_bytes() == b"private"
-        assert own.stat().st_mode & 0o777 == 0o600
-        assert not absent.exists()
+        [copied_key, missing_key] = hops[-1].key_files
+        assert copied_key.read_bytes() == b"private"
+        assert copied_key.stat().st_mode & 0o777 == 0o600
+        assert not missing_key.exists()
         assert not hops[-1].use_agent
-        raise Unreachable(f"tried {own}, {absent}", hint=f"see {hops[-1].known_hosts[0]}")
+        raise Unreachable(
+            f"tried {copied_key}, {missing_key}", hint=f"see {hops[-1].known_hosts[0]}"
+        )
     # Errors contain the paths on the controller.
     assert caught.value.message == f"tried {key}, /absent/key"
     assert caught.value.hint == "see /absent/hosts"
-    assert not own.exists()
+    assert not copied_key.exists()
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:8786", "tcp://host", "ucx://host:1", "tcp://h:x"])

@@ -37,8 +37,8 @@ def streams(draw: st.DrawFn) -> list[bytes]:
     """Return frames in pieces of any size. Some frames are damaged."""
     data = b"".join(draw(st.lists(FRAMES | st.binary(max_size=20), max_size=6)))
     if data and draw(st.booleans()):
-        place = draw(st.integers(0, len(data) - 1))
-        data = data[:place] + draw(st.binary(max_size=9)) + data[place + 1 :]
+        position = draw(st.integers(0, len(data) - 1))
+        data = data[:position] + draw(st.binary(max_size=9)) + data[position + 1 :]
     size = draw(st.integers(1, 50))
     return [data[start : start + size] for start in range(0, len(data), size)]
 

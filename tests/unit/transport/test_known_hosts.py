@@ -79,10 +79,10 @@ def test_hashed_names_and_fingerprints_match_openssh(tmp_path: Path) -> None:
     assert "node1" not in file.read_text()
     assert known_keys([file], "node1", 2222)[0].blob == base64.b64decode(text)
     assert not known_keys([file], "node2", 2222)
-    completed = subprocess.run(
+    keygen_output = subprocess.run(
         ["ssh-keygen", "-l", "-f", str(key)], capture_output=True, text=True, check=True
     ).stdout
-    assert fingerprint(base64.b64decode(text)) in completed
+    assert fingerprint(base64.b64decode(text)) in keygen_output
 
 
 @given(st.text())
@@ -151,6 +151,6 @@ def test_pinned_types_are_negotiated_first(tmp_path: Path) -> None:
     assert order == ["rsa-sha2-512", "rsa-sha2-256", "ssh-ed25519"]
 
 
-def test_known_hosts_names_include_other_ports() -> None:
+def test_a_lookup_name_includes_the_port_unless_it_is_22() -> None:
     assert lookup_name("a", 22) == "a"
     assert lookup_name("fe80::1", 2222) == "[fe80::1]:2222"

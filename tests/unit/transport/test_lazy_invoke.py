@@ -1,4 +1,4 @@
-"""Invoke is loaded only when it is used, also by several threads at once."""
+"""Invoke is loaded only when it is used, even if several threads use it at once."""
 
 from __future__ import annotations
 

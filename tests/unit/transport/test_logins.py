@@ -1,4 +1,4 @@
-"""Limits for parallel logins, and their deadlines."""
+"""The number of parallel logins is limited, and each login has a deadline."""
 
 from __future__ import annotations
 
@@ -23,37 +23,37 @@ def at_server(deadline: Deadline) -> AbstractContextManager[object]:
     ("turn", "limit"), [(Deadline.turn, MAX_HANDSHAKES), (at_server, MAX_LOGINS_PER_SERVER)]
 )
 def test_the_number_of_parallel_logins_is_limited(turn: Turn, limit: int) -> None:
-    inside: list[int] = []
-    full, leave, lock = threading.Event(), threading.Event(), threading.Lock()
-    most = 0
+    active_logins: list[int] = []
+    limit_reached, may_finish, lock = threading.Event(), threading.Event(), threading.Lock()
+    peak_logins = 0
 
     def log_in(number: int) -> None:
-        nonlocal most
+        nonlocal peak_logins
         with turn(Deadline(10)):
             with lock:
-                inside.append(number)
-                most = max(most, len(inside))
-                if len(inside) == limit:
-                    full.set()
-            leave.wait(10)
+                active_logins.append(number)
+                peak_logins = max(peak_logins, len(active_logins))
+                if len(active_logins) == limit:
+                    limit_reached.set()
+            may_finish.wait(10)
             with lock:
-                inside.remove(number)
+                active_logins.remove(number)
 
     threads = [threading.Thread(target=log_in, args=(n,)) for n in range(limit + 5)]
     for thread in threads:
         thread.start()
-    assert full.wait(10)
-    leave.set()
+    assert limit_reached.wait(10)
+    may_finish.set()
     for thread in threads:
         thread.join(10)
-    assert most == limit
-    assert inside == []
+    assert peak_logins == limit
+    assert active_logins == []
 
 
 def test_logins_to_other_servers_do_not_wait() -> None:
     entered = threading.Event()
 
-    def elsewhere() -> None:
+    def log_in_to_other_servers() -> None:
         with Deadline(10).turn_at("b.example", 22, "h"), Deadline(10).turn_at("a.example", 23, "h"):
             entered.set()
 
@@ -61,13 +61,13 @@ def test_logins_to_other_servers_do_not_wait() -> None:
     turns = [deadline.turn_at("a.example", 22, "h") for _ in range(MAX_LOGINS_PER_SERVER)]
     for turn in turns:
         turn.__enter__()
-    threading.Thread(target=elsewhere, daemon=True).start()
+    threading.Thread(target=log_in_to_other_servers, daemon=True).start()
     assert entered.wait(10)
     for turn in turns:
         turn.__exit__(None, None, None)
 
 
-def test_waiting_for_a_turn_does_not_count_towards_the_deadline(
+def test_waiting_for_a_turn_does_not_count_toward_the_deadline(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now = 100.0
@@ -94,7 +94,7 @@ def test_waiting_for_a_turn_does_not_count_towards_the_deadline(
 
 
 def test_logins_that_waited_for_a_silent_server_fail_without_an_attempt() -> None:
-    refused: list[Unreachable] = []
+    errors: list[Unreachable] = []
     turns = [Deadline(10).turn_at("silent.example", 22, "h1") for _ in range(MAX_LOGINS_PER_SERVER)]
     servers = [turn.__enter__() for turn in turns]
 
@@ -103,15 +103,15 @@ def test_logins_that_waited_for_a_silent_server_fail_without_an_attempt() -> Non
             with Deadline(10).turn_at("silent.example", 22, "h2"):
                 pass
         except Unreachable as error:
-            refused.append(error)
+            errors.append(error)
 
-    waiting = threading.Thread(target=wait)
-    waiting.start()
-    time.sleep(0.2)  # the thread is now waiting for a free login
+    waiting_thread = threading.Thread(target=wait)
+    waiting_thread.start()
+    time.sleep(0.2)  # the thread is now waiting for its turn
     servers[0].silent(Unreachable("no answer", hint="is it up?", host="h1"))
     for turn in turns:
         turn.__exit__(None, None, None)
-    waiting.join(10)
-    assert [(error.message, error.host) for error in refused] == [("no answer", "h2")]
+    waiting_thread.join(10)
+    assert [(error.message, error.host) for error in errors] == [("no answer", "h2")]
     with Deadline(10).turn_at("silent.example", 22, "h3"):
         pass  # later logins try again

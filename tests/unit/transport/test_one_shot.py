@@ -1,4 +1,4 @@
-"""Sessions that start the agent for each request, with commands on this machine."""
+"""Test sessions that start the agent for each request. Their commands run on this machine."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from provision.transport.target import Become, Target
 
 
 @dataclass(frozen=True)
-class Here:
+class LocalPlugin:
     """A connection plugin for this machine."""
 
     home: str
@@ -29,7 +29,7 @@ class Here:
 
 @pytest.fixture
 def target(tmp_path: Path) -> Target:
-    return Target("c1", "example.here", python=sys.executable, plugin=Here(str(tmp_path)))
+    return Target("c1", "example.here", python=sys.executable, plugin=LocalPlugin(str(tmp_path)))
 
 
 def test_each_request_gets_its_answer(target: Target) -> None:
@@ -59,8 +59,10 @@ def test_sudo_gets_the_password_whether_it_asks_or_not(
     target: Target, tmp_path: Path, asks: bool
 ) -> None:
     sudo = tmp_path / "sudo"
-    reads = f'read -r line; echo "$line" > {tmp_path}/password' if asks else ""
-    sudo.write_text(f'#!/bin/sh\n{reads}\nwhile [ "$1" != -- ]; do shift; done; shift; exec "$@"\n')
+    read_password = f'read -r line; echo "$line" > {tmp_path}/password' if asks else ""
+    sudo.write_text(
+        f'#!/bin/sh\n{read_password}\nwhile [ "$1" != -- ]; do shift; done; shift; exec "$@"\n'
+    )
     sudo.chmod(0o755)
     become = Become("other", password="s3cr3t", program=str(sudo))
     with SessionPool() as pool:
@@ -69,6 +71,6 @@ def test_sudo_gets_the_password_whether_it_asks_or_not(
 
 
 def test_a_missing_python_is_reported(tmp_path: Path) -> None:
-    target = Target("c1", "example.here", python="/missing/python", plugin=Here(os.devnull))
+    target = Target("c1", "example.here", python="/missing/python", plugin=LocalPlugin(os.devnull))
     with SessionPool() as pool, pytest.raises(PythonMissing, match="/missing/python"):
         pool.get(target)

@@ -14,8 +14,8 @@ from provision.transport.payload import Payload, payload
 
 def test_equal_files_give_equal_zips() -> None:
     first = payload()
-    again = Payload(dict(first.files), first.name, first.checksum)
-    assert again.zipped() == first.zipped()
+    rebuilt_payload = Payload(dict(first.files), first.name, first.checksum)
+    assert rebuilt_payload.zipped() == first.zipped()
 
 
 def test_the_payload_only_contains_the_agent() -> None:
@@ -48,8 +48,10 @@ def test_every_file_is_python_3_7() -> None:
 def test_an_old_python_reports_its_version(tmp_path: Path) -> None:
     """Run the command with this Python, but let it read an old version number."""
     command = payload().command(sys.executable)
-    old = command[command.index("-c") + 1].replace("v=sys.version_info", "v=(3,5,2)")
-    process = subprocess.run([sys.executable, "-c", old, "x", "y"], capture_output=True, check=True)
+    patched_code = command[command.index("-c") + 1].replace("v=sys.version_info", "v=(3,5,2)")
+    process = subprocess.run(
+        [sys.executable, "-c", patched_code, "x", "y"], capture_output=True, check=True
+    )
     assert process.stdout.decode() == f"{loader.MAGIC} old 3.5\n"
 
 

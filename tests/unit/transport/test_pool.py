@@ -1,4 +1,4 @@
-"""The session pool with local connections, which run real agents on this machine."""
+"""Test the session pool with local connections, which run real agents on this machine."""
 
 from __future__ import annotations
 
@@ -61,10 +61,10 @@ def test_reset_closes_the_session(pool: SessionPool) -> None:
 
 def test_close_stops_the_agent_and_refuses_new_sessions(pool: SessionPool, tmp_path: Path) -> None:
     children = Path(f"/proc/{os.getpid()}/task/{os.getpid()}/children")
-    before = children.read_text()
+    children_before = children.read_text()
     pool.get(LOCAL)
     pool.close()
-    assert children.read_text() == before
+    assert children.read_text() == children_before
     with pytest.raises(Unreachable, match="the run is over"):
         pool.get(LOCAL)
 
@@ -73,7 +73,7 @@ def test_a_failed_connection_fails_all_waiting_threads_and_is_retried_later(
     pool: SessionPool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     attempts: list[int] = []
-    waiting = threading.Barrier(4)
+    barrier = threading.Barrier(4)
 
     def connect(target: Target) -> None:
         attempts.append(1)
@@ -81,18 +81,18 @@ def test_a_failed_connection_fails_all_waiting_threads_and_is_retried_later(
 
     monkeypatch.setattr(pool_module, "_connect", connect)
 
-    def ask() -> str:
-        waiting.wait(10)
+    def get_session() -> str:
+        barrier.wait(10)
         with pytest.raises(Unreachable, match="refused"):
             pool.get(LOCAL)
         return "done"
 
     with ThreadPoolExecutor(4) as threads:
-        assert [f.result() for f in [threads.submit(ask) for _ in range(4)]] == ["done"] * 4
-    so_far = len(attempts)
+        assert [f.result() for f in [threads.submit(get_session) for _ in range(4)]] == ["done"] * 4
+    earlier_attempts = len(attempts)
     with pytest.raises(Unreachable):
         pool.get(LOCAL)
-    assert len(attempts) == so_far + 1
+    assert len(attempts) == earlier_attempts + 1
 
 
 def test_a_raw_command_with_too_much_output_fails(

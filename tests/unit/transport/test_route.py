@@ -76,9 +76,11 @@ def test_names_cannot_inject_shell_commands(
 ) -> None:
     monkeypatch.chdir(home)
     configure(home, 'Match host !node1,* exec "true %n"\nHost *\n  ProxyCommand echo %h %r\n')
-    with pytest.raises(UsageError, match=r"cannot be a (host|user) name|is not a jump host") as e:
+    with pytest.raises(
+        UsageError, match=r"cannot be a (host|user) name|is not a jump host"
+    ) as caught:
         SshConnection(Target("node1", **change))
-    assert e.value.host == "node1"
+    assert caught.value.host == "node1"
     assert not (home / "mark").exists()
 
 
@@ -98,9 +100,9 @@ def test_the_usual_keys_are_offered_if_they_exist(home: Path) -> None:
 
 def test_the_target_can_name_another_ssh_config(home: Path, tmp_path: Path) -> None:
     configure(home, "Host *\n  User wrong\n")
-    other = tmp_path / "other"
-    other.write_text("Host *\n  User right\n")
-    assert route(Target("n", ssh_config=str(other)))[0].user == "right"
+    other_config = tmp_path / "other"
+    other_config.write_text("Host *\n  User right\n")
+    assert route(Target("n", ssh_config=str(other_config)))[0].user == "right"
     with pytest.raises(UsageError, match="there is no ssh_config file"):
         route(Target("n", ssh_config=str(tmp_path / "absent")))
 

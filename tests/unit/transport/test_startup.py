@@ -22,7 +22,7 @@ def line(status: str, detail: str = "") -> bytes:
 
 
 def start(channel: FakeChannel, become: Become | None = None, prompt: bytes | None = None) -> str:
-    """Return the error with its hint, or the host name in the facts."""
+    """Start the agent, and return the host name from its facts or the error with its hint."""
     try:
         facts, _ = StartUp(
             channel, Target("node"), "root@node:22", lambda: None, become, prompt

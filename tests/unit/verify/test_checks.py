@@ -38,11 +38,11 @@ class Api(FakeNodes):
     """A cluster whose Engines and Consul agents answer with canned bodies.
 
     Parameters:
-        bodies: by path, for every node. A tuple is a status and a body.
+        bodies: the response bodies of all nodes, by path. A tuple holds a status and a body.
 
     Attributes:
         overrides: bodies by node and path.
-        silent: nodes that answer, but on which no service runs.
+        silent: nodes that can be reached, but on which no service runs.
         unreachable: nodes that cannot be reached.
         known: the ACL tokens that Consul accepts.
         stored: the value of the key that was written last.
@@ -65,10 +65,10 @@ class Api(FakeNodes):
         name = f"{function} {arguments[1]}" if function == "open_port" else function
         return self._answer(node, json.dumps(self._body(node, name)))
 
-    def _answer(self, node: str, printed: str) -> Answer:
+    def _answer(self, node: str, stdout: str) -> Answer:
         if node in self.unreachable:
             return Answer(UNREACHABLE, "", "no answer")
-        return Answer(1, "", CONNECTION_REFUSED) if node in self.silent else Answer(0, printed, "")
+        return Answer(1, "", CONNECTION_REFUSED) if node in self.silent else Answer(0, stdout, "")
 
     def request(self, node: str, request: HttpRequest) -> HttpResponse:
         self.requests.append((node, request))
@@ -159,13 +159,13 @@ def healthy() -> Api:
     )
     for node in NODES:
         api.known.add(TOKENS.agent(node.name))
-        manages = node.swarm == "manager"
+        is_manager = node.swarm == "manager"
         member: dict[str, Any] = {
             "LocalNodeState": "active",
             "NodeID": f"id-{node.name}",
             "Error": "",
         }
-        member |= {"ControlAvailable": manages, "Cluster": {"ID": "c1"} if manages else {}}
+        member |= {"ControlAvailable": is_manager, "Cluster": {"ID": "c1"} if is_manager else {}}
         api.overrides[node.name, "/info"] = {"Name": node.name, "Swarm": member}
     return api
 
@@ -209,7 +209,7 @@ def _stale_read(api: Api) -> None:
     api.overrides["n3", "kv"] = "old"
 
 
-def _dns_short(api: Api) -> None:
+def _incomplete_dns_answer(api: Api) -> None:
     api.overrides["n4", "consul_addresses"] = ["10.0.0.1"]
 
 
@@ -294,7 +294,12 @@ def _duplicate_host_name(api: Api) -> None:
         (consul.peers, _foreign_peer, "x9", "a raft peer at 10.0.0.9:8300, but not in"),
         (consul.members, _dead_member, "n4", "n4 is not alive in Consul; run `provision bootstrap"),
         (consul.kv, _stale_read, "n3", "'old'"),
-        (consul.dns, _dns_short, "n2", "missing from the addresses of consul.service.consul"),
+        (
+            consul.dns,
+            _incomplete_dns_answer,
+            "n2",
+            "missing from the addresses of consul.service.consul",
+        ),
         (consul.encryption, _two_keys, CLUSTER, "2 gossip keys instead of one"),
         (consul.snapshot, _snapshot_broken, "n1", "printed nothing"),
         (consul_security.plain_rpc, _plain_rpc_answered, "n2", "accepts connections without TLS"),
@@ -361,7 +366,7 @@ def test_settle_does_not_wait_for_a_stopped_node() -> None:
     ("break_it", "hint"),
     [(_left_swarm, "run `provision bootstrap swarm`"), (_locked, "run `provision swarm unlock`")],
 )
-def test_a_declared_node_outside_of_the_swarm_is_not_unknown(
+def test_a_declared_node_outside_the_swarm_is_not_reported_as_unknown(
     break_it: Callable[[Api], None], hint: str
 ) -> None:
     """The managers still list the node with its ID, but the node no longer reports this ID."""
@@ -372,7 +377,7 @@ def test_a_declared_node_outside_of_the_swarm_is_not_unknown(
     ]
 
 
-def test_an_unreachable_node_is_not_unknown_to_the_swarm() -> None:
+def test_an_unreachable_node_is_not_reported_as_unknown() -> None:
     api = healthy()
     api.unreachable = {"n4"}
     findings = findings_of(swarm.identity, api)
@@ -380,7 +385,7 @@ def test_an_unreachable_node_is_not_unknown_to_the_swarm() -> None:
     assert findings[0].unreachable
 
 
-def test_gossip_encryption_fails_without_a_declared_node() -> None:
+def test_the_encryption_check_fails_if_a_declared_node_is_not_in_the_gossip() -> None:
     api = healthy()
     api.bodies["/v1/operator/keyring"] = [{"WAN": False, "NumNodes": 3, "Keys": {"k": 3}}]
     (finding,) = findings_of(consul.encryption, api)
@@ -419,7 +424,7 @@ def test_findings_are_one_plain_line() -> None:
 
 
 def test_an_unreachable_server_is_the_only_finding_about_consul() -> None:
-    """Fewer failures are tolerated without it, and the gossip keys cannot be listed."""
+    """Without the server, Consul tolerates fewer failures and cannot list the gossip keys."""
     api = healthy()
     api.unreachable = {"n3"}
     _unhealthy_server(api)
@@ -449,14 +454,14 @@ def test_the_message_of_the_engine_is_shown_without_its_json() -> None:
     assert finding.reason == "HTTP status 503: it is broken"
 
 
-def test_a_cluster_without_tls_and_acls_is_not_asked_for_them() -> None:
+def test_tls_and_acls_are_not_checked_in_a_cluster_without_them() -> None:
     assert consul.checks(None) == consul.CHECKS
     api = healthy()
     assert consul.leader.findings(ClusterView(NODES, api)) == []
     assert not any(request.headers for _, request in api.requests)
 
 
-def test_tokens_are_on_no_command_line() -> None:
+def test_tokens_never_appear_on_a_command_line() -> None:
     api = healthy()
     for check in consul.checks(TOKENS):
         findings_of(check, api)
@@ -468,11 +473,11 @@ def test_tokens_are_on_no_command_line() -> None:
 
 def test_managers_that_name_different_leaders_are_two_swarms() -> None:
     api = healthy()
-    other = json.loads(json.dumps(api.bodies["/nodes"]))
-    for row in other:
+    other_rows = json.loads(json.dumps(api.bodies["/nodes"]))
+    for row in other_rows:
         if row["ManagerStatus"]:
             row["ManagerStatus"]["Leader"] = row["Description"]["Hostname"] == "n3"
-    api.overrides["n3", "/nodes"] = other
+    api.overrides["n3", "/nodes"] = other_rows
     (finding,) = findings_of(swarm.nodes, api)
     assert finding.reason == "n1 says n2, n2 says n2, n3 says n3"
     assert "provision recover manager" in finding.hint

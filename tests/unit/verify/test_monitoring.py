@@ -50,7 +50,7 @@ PROMETHEUS = {
 VIEW = ClusterView(NODES, FakeNodes(PROMETHEUS))
 
 
-def test_each_node_has_to_give_all_its_metrics() -> None:
+def test_each_node_must_provide_all_its_metrics() -> None:
     findings = monitoring.targets(NODES[0]).findings(VIEW)
     assert list(map(str, findings)) == [
         "n2 sends no metrics of docker to Prometheus: HTTP status 502",
@@ -59,7 +59,7 @@ def test_each_node_has_to_give_all_its_metrics() -> None:
     assert set(monitoring.health(VIEW, NODES[0])) == {"n1", "n2"}
 
 
-def test_a_prometheus_that_is_silent_is_a_finding() -> None:
+def test_a_prometheus_that_does_not_answer_is_a_finding() -> None:
     findings = monitoring.targets(NODES[1]).findings(VIEW)
     assert [finding.node for finding in findings] == ["n2"]
     assert findings[0].reason == CONNECTION_REFUSED
@@ -80,8 +80,8 @@ def test_the_status_waits_for_the_first_metrics_of_a_new_target() -> None:
         def request(self, node: str, request: HttpRequest) -> HttpResponse:
             super().request(node, request)
             health = "up" if len(self.requests) > 2 else "unknown"
-            new = {**target("n1", "node"), "health": health}
-            return response({"data": {"activeTargets": [new]}})
+            new_target = {**target("n1", "node"), "health": health}
+            return response({"data": {"activeTargets": [new_target]}})
 
     view = ClusterView(NODES, NewTarget())
     assert monitoring.collected_health(view, NODES[0], 10, 0)["n1"] == {"node": ""}

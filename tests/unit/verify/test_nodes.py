@@ -1,4 +1,4 @@
-"""Run commands on nodes through sessions. Unreachable nodes are not tried for each command."""
+"""Commands run on nodes through sessions. An unreachable node is not retried for every command."""
 
 from __future__ import annotations
 
@@ -74,37 +74,38 @@ def test_a_missing_response_has_a_reason(message: str, error: str) -> None:
     assert (response.status, response.error, response.unreachable) == (0, error, False)
 
 
-def test_a_busy_session_does_not_hold_up_other_questions() -> None:
+def test_a_busy_session_does_not_delay_other_commands() -> None:
     """A Docker Engine without a quorum takes 20 seconds to answer."""
-    answered = threading.Event()
+    asked, answered = threading.Event(), threading.Event()
 
     class BusySessions(FakeSessions):
         def call(self, request: Request) -> Reply:
+            asked.set()
             assert answered.wait(30)
             return super().call(request)
 
-    busy: Any = BusySessions({"rc": 0, "stdout": "slow"})
-    free: Any = FakeSessions({"rc": 0, "stdout": "fast"})
-    nodes = AgentNodes({"n1": Target("n1")}, busy, more_sessions=lambda: free)
-    slow: list[Answer] = []
-    thread = threading.Thread(target=lambda: slow.append(nodes.run("n1", "first")))
+    busy_sessions: Any = BusySessions({"rc": 0, "stdout": "slow"})
+    free_sessions: Any = FakeSessions({"rc": 0, "stdout": "fast"})
+    nodes = AgentNodes({"n1": Target("n1")}, busy_sessions, more_sessions=lambda: free_sessions)
+    slow_answers: list[Answer] = []
+    thread = threading.Thread(target=lambda: slow_answers.append(nodes.run("n1", "first")))
     thread.start()
-    while nodes.run("n1", "second").stdout != "fast":  # the thread has not begun yet
-        pass
+    assert asked.wait(30)
+    assert nodes.run("n1", "second").stdout == "fast"
     answered.set()
     thread.join()
-    assert slow[0].stdout == "slow"
+    assert slow_answers[0].stdout == "slow"
 
 
 def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """More sessions would overload it, and their timeouts would make it look unreachable."""
+    """More sessions would overload the node, and their timeouts would make it look unreachable."""
     monkeypatch.setattr("provision.verify.nodes.MAX_GRACE_PERIOD", 0.8)
     monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
     failures = [Unreachable("no SSH session")]
     answered = threading.Event()
-    waited: list[float] = []
+    delays: list[float] = []
     timeouts: list[float] = []
 
     class SlowSessions(FakeSessions):
@@ -120,20 +121,22 @@ def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
 
     class ExtraSessions(FakeSessions):
         def get(self, target: Target, become: Any = None) -> Any:
-            waited.append(time.monotonic() - began)
+            delays.append(time.monotonic() - start_time)
             timeouts.append(target.connect_timeout)
             answered.set()
             return self
 
-    slow: Any = SlowSessions({"rc": 0})
-    extra: Any = ExtraSessions({"rc": 0})
+    slow_sessions: Any = SlowSessions({"rc": 0})
+    extra_sessions: Any = ExtraSessions({"rc": 0})
     targets = {"n1": Target("n1", connect_timeout=0.1)}
-    nodes = AgentNodes(targets, slow, UnreachableNodes(retry=0), more_sessions=lambda: extra)
+    nodes = AgentNodes(
+        targets, slow_sessions, UnreachableNodes(retry=0), more_sessions=lambda: extra_sessions
+    )
     assert nodes.run("n1", "true").rc == 255  # a slow node's first login often fails
-    began = time.monotonic()
+    start_time = time.monotonic()
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda command: nodes.run("n1", command), ["first", "second"]))
-    assert waited[0] >= 0.8
+    assert delays[0] >= 0.8
     assert timeouts == [0.8]
 
 

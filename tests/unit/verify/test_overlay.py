@@ -14,7 +14,7 @@ NODES = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
 
 
 def swarm(state: str) -> ClusterView:
-    """Return a swarm on whose second node, in this state, no task starts."""
+    """Return a swarm whose second node is in the given state and starts no task."""
     tasks = [("n1", "3", "running", ""), ("n2", "2", "rejected", "no such image")]
     tasks.append(("n2", "1", "rejected", "an older error"))
     nodes = {"n1": "ready", "n2": state}

@@ -1,4 +1,4 @@
-"""Checks run in parallel, slow ones first, and end when nobody waits for them any more."""
+"""Checks run in parallel, slow ones first, and end when their results are no longer needed."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_stop_ends_the_wait_for_failed_checks(view: ClusterView) -> None:
 
 
 @pytest.mark.timeout(60)
-def test_stop_leaves_a_check_that_does_not_end(view: ClusterView) -> None:
+def test_stop_gives_up_waiting_for_a_check_that_hangs(view: ClusterView) -> None:
     end = threading.Event()
 
     def find(_: ClusterView) -> list[Finding]:

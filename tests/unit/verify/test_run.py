@@ -23,7 +23,7 @@ NODE = Node("n1", "127.0.0.1", "manager", "server")
 
 @pytest.fixture
 def view(tmp_path: Path) -> Iterator[ClusterView]:
-    """One node that refuses connections."""
+    """Yield a view of a cluster whose only node refuses connections."""
     (tmp_path / "known_hosts").touch()
     target = Target("n1", address="127.0.0.1", port=1, known_hosts=str(tmp_path / "known_hosts"))
     with SessionPool() as sessions:
@@ -88,7 +88,7 @@ def test_every_check_of_an_unreachable_node_fails_with_the_reason(view: ClusterV
 def test_no_check_runs_if_a_report_cannot_be_written(
     view: ClusterView, tmp_path: Path, report: str
 ) -> None:
-    reported: list[CheckResult] = []
+    reported_results: list[CheckResult] = []
     file = tmp_path / "web.py"
     file.write_text("def test_a(): pass\n")
     junit = file / "x.xml" if report == "junit" else None
@@ -98,11 +98,11 @@ def test_no_check_runs_if_a_report_cannot_be_written(
             *("c", view),
             areas=(),
             paths=[file],
-            report=reported.append,
+            report=reported_results.append,
             junit=junit,
             json_report=json_report,
         )
-    assert reported == []
+    assert reported_results == []
 
 
 def test_reports_are_written_in_new_folders(view: ClusterView, tmp_path: Path) -> None:
@@ -136,7 +136,7 @@ def test_verify_runs_no_code_of_the_current_folder(
     assert not trace.exists()
 
 
-def test_the_message_of_pytest_fail_names_its_line_unless_it_needs_none(
+def test_the_message_of_pytest_fail_names_its_line_unless_pytrace_is_false(
     view: ClusterView, tmp_path: Path
 ) -> None:
     source = (

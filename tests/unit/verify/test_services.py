@@ -1,4 +1,4 @@
-"""Services that run fewer tasks than they should are findings, with the swarm's reason."""
+"""A service that runs too few tasks is reported, along with the reason that the swarm gives."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def service(running: int, desired: int, **spec: Any) -> dict[str, Any]:
     }
 
 
-def findings(listed: dict[str, Any], *tasks: tuple[str, str, str]) -> list[str]:
-    """Return the findings about a service with tasks, given their age, state and error."""
+def findings(service_entry: dict[str, Any], *tasks: tuple[str, str, str]) -> list[str]:
+    """Return the findings about a service. Each task is a creation time, a state and an error."""
     nodes = FakeNodes(
         {
             "/info": {"Swarm": {"ControlAvailable": True}},
-            "/services": [listed],
+            "/services": [service_entry],
             "/tasks": [
                 {"CreatedAt": created, "Status": {"State": state, "Err": error}}
                 for created, state, error in tasks
@@ -63,11 +63,11 @@ def test_without_an_error_the_state_of_the_latest_task_is_the_reason() -> None:
     ],
     ids=["complete", "scaled to 0", "job", "of a check", "has ended"],
 )
-def test_other_services_are_no_findings(listed: dict[str, Any]) -> None:
+def test_complete_services_jobs_and_probes_are_not_reported(listed: dict[str, Any]) -> None:
     assert findings(listed, ("2026-01-01", "complete", "")) == []
 
 
-def test_a_service_that_ends_although_it_is_restarted_is_a_finding() -> None:
+def test_a_service_that_keeps_exiting_after_restarts_is_a_finding() -> None:
     tasks = [("2026-01-02", "ready", ""), ("2026-01-01", "complete", "")]
     (finding,) = findings(service(0, 1), *tasks)
     assert "0 of 1 replicas: its containers exit with status 0;" in finding

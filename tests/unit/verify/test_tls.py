@@ -34,9 +34,9 @@ class LocalNode(FakeNodes):
         super().__init__({"/info": {"DockerRootDir": str(folder), "Swarm": {"NodeID": node_id}}})
 
     def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
-        given = {"function": function, "arguments": list(arguments)}
+        parameters = {"function": function, "arguments": list(arguments)}
         try:
-            result = probe.run(ModuleTask(probe.SPEC.validate(given, on_node=True)))
+            result = probe.run(ModuleTask(probe.SPEC.validate(parameters, on_node=True)))
         except ModuleFailed as error:
             return Answer(1, "", error.message)
         return Answer(0, json.dumps(result["answer"]), "")
@@ -60,7 +60,7 @@ def write_certificate(folder: Path, begins: timedelta, ends: timedelta) -> None:
 @pytest.mark.parametrize(
     ("begins", "ends", "problem"),
     [
-        (timedelta(days=-72), timedelta(days=18), None),  # the latest time of a renewal
+        (timedelta(days=-72), timedelta(days=18), None),  # the latest time for a renewal
         (timedelta(days=-82), timedelta(days=8), "expires in 8 days and was not renewed"),
         (timedelta(days=-92), timedelta(days=-2), "expired 2 days ago and was not renewed"),
         (timedelta(hours=-1), timedelta(hours=1), None),  # the shortest validity
@@ -95,7 +95,7 @@ class Pong(BaseHTTPRequestHandler):
         self.end_headers()
 
 
-def test_a_port_that_serves_everyone_is_found(
+def test_a_port_that_accepts_clients_without_a_certificate_is_found(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     server = ThreadingHTTPServer(("127.0.0.1", 0), Pong)

@@ -1,4 +1,4 @@
-"""Objects of Consul are compared with the parameters of a module."""
+"""Test how Consul objects are compared with a module's parameters."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from provision.agent.modules import consul_agent_check, consul_role
 from provision.agent.quantities import duration, same_duration
 from provision.agent.task import ModuleFailed
 
-HELD = [{"ID": "1", "Name": "one"}, {"ID": "2", "Name": "two"}]
+CURRENT_LINKS = [{"ID": "1", "Name": "one"}, {"ID": "2", "Name": "two"}]
 
 
 def role(**args):
@@ -29,8 +29,8 @@ def role(**args):
     ],
 )
 def test_links_can_use_names_or_ids(requested, same):
-    wanted = POLICIES.encode(role(policies=requested)["policies"])
-    assert POLICIES.same(HELD, wanted) is same
+    desired_links = POLICIES.encode(role(policies=requested)["policies"])
+    assert POLICIES.same(CURRENT_LINKS, desired_links) is same
 
 
 def test_a_link_needs_a_name_or_id():
@@ -71,6 +71,6 @@ def test_equal_durations_can_be_written_differently():
     ],
 )
 def test_invalid_checks_are_refused(args, error):
-    given = consul_agent_check.SPEC.validate({"name": "c", **args}, on_node=True)
+    validated_args = consul_agent_check.SPEC.validate({"name": "c", **args}, on_node=True)
     with pytest.raises(ModuleFailed, match=error):
-        check_definition(given, given["args"])
+        check_definition(validated_args, validated_args["args"])

@@ -1,4 +1,4 @@
-"""An HTTP server on a Unix socket that gives the answers of a Docker Engine."""
+"""An HTTP server on a Unix socket that imitates a Docker Engine."""
 
 from __future__ import annotations
 
@@ -12,9 +12,11 @@ from urllib.parse import parse_qsl, urlsplit
 
 
 class FakeEngine:
-    """Parameters:
-    path: the path of the socket.
-    api_version: the version in the answer to /_ping. Only an Engine has one.
+    """A server that records requests and responds with the entries of ``answers``.
+
+    Parameters:
+        path: the path of the socket.
+        api_version: the version in the response to /_ping. Use "" to imitate another HTTP server.
     """
 
     def __init__(self, path, api_version="1.41"):

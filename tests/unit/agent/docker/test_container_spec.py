@@ -42,11 +42,11 @@ def test_invalid_ports_are_refused(entry):
 
 
 def inspected(**args):
-    """Return the compared part of an Engine's description of a container with these arguments."""
-    created = body(arguments(**args))
-    host = created.pop("HostConfig")
-    created["Env"] = [*created.get("Env", []), "PATH=/bin"]
-    return {"Config": created, "HostConfig": host}
+    """Return the relevant part of `docker inspect` for a container with these arguments."""
+    config = body(arguments(**args))
+    host = config.pop("HostConfig")
+    config["Env"] = [*config.get("Env", []), "PATH=/bin"]
+    return {"Config": config, "HostConfig": host}
 
 
 ALL = {
@@ -88,9 +88,9 @@ def test_each_difference_is_found(requested, changed):
 
 
 def test_anonymous_volumes_are_not_bind_mounts():
-    created = body(arguments(volumes=["/anonymous", "a:/a"]))
-    assert created["Volumes"] == {"/anonymous": {}}
-    assert created["HostConfig"]["Binds"] == ["a:/a"]
+    config = body(arguments(volumes=["/anonymous", "a:/a"]))
+    assert config["Volumes"] == {"/anonymous": {}}
+    assert config["HostConfig"]["Binds"] == ["a:/a"]
 
 
 @pytest.mark.parametrize(

@@ -51,9 +51,9 @@ def test_queries_and_bodies_are_encoded(fake):
     fake.answers["POST", "/swarm/update"] = (200, b"")
     query = {"version": 7, "force": True, "none": None, "filters": {"name": ["a&b"]}}
     assert Engine(fake.host).post("/swarm/update", {"Labels": {"ä": "ö"}}, query) is None
-    method, _, path, sent, body = fake.requests[0]
+    method, _, path, sent_query, body = fake.requests[0]
     assert (method, path, body) == ("POST", "/swarm/update", {"Labels": {"ä": "ö"}})
-    assert sent == {"version": "7", "force": "true", "filters": '{"name": ["a&b"]}'}
+    assert sent_query == {"version": "7", "force": "true", "filters": '{"name": ["a&b"]}'}
 
 
 def test_errors_contain_the_message_of_the_engine(fake):

@@ -26,11 +26,11 @@ def folder(tmp_path: Path) -> Path:
 
 
 def _build(fake: FakeEngine, folder: Path, **options: object) -> set[str]:
-    """Build an image and return the names of the files that the Engine got."""
+    """Build an image and return the names of the files that the Engine received."""
     fake.answers["POST", "/build"] = (200, {"stream": "Successfully built 0123"})
-    given = {**DEFAULTS, "path": str(folder), "dockerfile": "Dockerfile", **options}
-    given = {"nocache": False, "pull": False, "rm": True, **given}
-    build(Engine(fake.host), "app:1", given)
+    build_options = {**DEFAULTS, "path": str(folder), "dockerfile": "Dockerfile", **options}
+    build_options = {"nocache": False, "pull": False, "rm": True, **build_options}
+    build(Engine(fake.host), "app:1", build_options)
     with tarfile.open(fileobj=io.BytesIO(fake.requests[-1][-1])) as archive:
         return {member.name for member in archive if member.isfile()}
 

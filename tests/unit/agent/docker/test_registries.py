@@ -35,7 +35,7 @@ def test_the_registry_of_an_image_is_found(image, registry):
     assert registry_of(image) == registry
 
 
-def test_registries_have_the_keys_of_the_docker_cli():
+def test_registry_keys_match_those_of_the_docker_cli():
     for text in ("https://reg:5000/v2/", "reg:5000", "http://reg:5000"):
         assert registry_key(text) == "reg:5000"
     assert registry_key(DOCKER_HUB) == DOCKER_HUB
@@ -54,8 +54,8 @@ def test_credentials_are_stored_and_erased(tmp_path):
 def test_other_settings_are_kept(tmp_path):
     path = tmp_path / "config.json"
     auth = base64.b64encode(b"a:b").decode()
-    other = {"auths": {"https://reg/v1/": {"auth": auth}}, "psFormat": "x"}
-    path.write_text(json.dumps(other))
+    existing_settings = {"auths": {"https://reg/v1/": {"auth": auth}}, "psFormat": "x"}
+    path.write_text(json.dumps(existing_settings))
     assert Credentials(str(path)).get("reg") == {"username": "a", "password": "b"}
     Credentials(str(path)).store("reg", {"identitytoken": "t", "username": "u"})
     settings = json.loads(path.read_text())

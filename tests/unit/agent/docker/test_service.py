@@ -1,4 +1,4 @@
-"""Services are compared with the parameters of the module, and their Spec is changed."""
+"""Test how a service is compared with the module's parameters, and how its Spec is updated."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from provision.agent.task import ModuleFailed
 
 
 class Registry:
-    """Returns the image digests and IDs that a service needs."""
+    """A fake Engine that returns the image digests and IDs that a service needs."""
 
     def get(self, path, query=None):
         if path == "/networks":
@@ -126,11 +126,11 @@ def test_the_spec_has_the_format_of_the_engine():
     ],
 )
 def test_each_difference_is_found_and_corrected(requested, changed):
-    now = spec_of(**ALL)
-    wish = desired(**requested)
-    assert list(wish.differences(now)) == [changed]
+    current_spec = spec_of(**ALL)
+    desired_service = desired(**requested)
+    assert list(desired_service.differences(current_spec)) == [changed]
     if changed != "force_update":
-        assert wish.differences(wish.spec(now)) == {}
+        assert desired_service.differences(desired_service.spec(current_spec)) == {}
 
 
 @pytest.mark.parametrize(
@@ -146,11 +146,11 @@ def test_each_difference_is_found_and_corrected(requested, changed):
         {"replicas": -1},
     ],
 )
-def test_equivalent_values_are_no_difference(requested):
+def test_equivalent_values_do_not_count_as_differences(requested):
     assert desired(**requested).differences(spec_of(**ALL)) == {}
 
 
-def test_default_values_are_no_difference():
+def test_default_values_do_not_count_as_differences():
     defaults = {
         "endpoint_mode": "vip",
         "stop_grace_period": "10s",
@@ -166,18 +166,18 @@ def test_default_values_are_no_difference():
 
 
 def test_only_differing_settings_are_changed():
-    now = spec_of(**ALL)
-    container(now)["Isolation"] = "default"
-    after = desired(env=["A=2"]).spec(now)
-    container(now)["Env"] = ["A=2"]
-    assert after == now
+    current_spec = spec_of(**ALL)
+    container(current_spec)["Isolation"] = "default"
+    new_spec = desired(env=["A=2"]).spec(current_spec)
+    container(current_spec)["Env"] = ["A=2"]
+    assert new_spec == current_spec
 
 
 def test_a_pinned_digest_matches_the_image_name():
-    now = spec_of(image="busybox:1@sha256:" + "b" * 64)
-    assert desired(image="busybox:1").differences(now) == {}
-    assert "image" in desired(image="busybox:1", resolve_image=True).differences(now)
-    assert "image" in desired(image="busybox:2").differences(now)
+    current_spec = spec_of(image="busybox:1@sha256:" + "b" * 64)
+    assert desired(image="busybox:1").differences(current_spec) == {}
+    assert "image" in desired(image="busybox:1", resolve_image=True).differences(current_spec)
+    assert "image" in desired(image="busybox:2").differences(current_spec)
 
 
 def test_the_default_tag_is_latest():
@@ -185,17 +185,17 @@ def test_the_default_tag_is_latest():
 
 
 def test_force_update_increases_the_counter():
-    now = spec_of()
-    once = desired(force_update=True).spec(now)
-    assert once["TaskTemplate"]["ForceUpdate"] == 1
-    assert desired(force_update=True).spec(once)["TaskTemplate"]["ForceUpdate"] == 2
+    current_spec = spec_of()
+    updated_spec = desired(force_update=True).spec(current_spec)
+    assert updated_spec["TaskTemplate"]["ForceUpdate"] == 1
+    assert desired(force_update=True).spec(updated_spec)["TaskTemplate"]["ForceUpdate"] == 2
 
 
 def test_recreating_a_service_only_changes_its_mode():
-    now = spec_of(**ALL)
-    after = desired(mode="global").spec(now)
-    assert after["Mode"] == {"Global": {}}
-    assert after["TaskTemplate"] == now["TaskTemplate"]
+    current_spec = spec_of(**ALL)
+    new_spec = desired(mode="global").spec(current_spec)
+    assert new_spec["Mode"] == {"Global": {}}
+    assert new_spec["TaskTemplate"] == current_spec["TaskTemplate"]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The deployment of a stack reports each change at once, and then the state of the tasks."""
+"""Deploying a stack reports each change immediately, and then the state of the tasks."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ def fake(tmp_path: Path) -> Iterator[FakeEngine]:
         fake.answers["GET", f"/{kind}"] = (200, b"[]")
 
     def create(body: object) -> dict[str, str]:
-        running = iter([0, 0, 1, 1, 1])
+        running_counts = iter([0, 0, 1, 1, 1])
 
-        def held(body: object) -> list[object]:
-            status = {"RunningTasks": next(running), "DesiredTasks": 1}
+        def list_services(body: object) -> list[object]:
+            status = {"RunningTasks": next(running_counts), "DesiredTasks": 1}
             return [{"ID": "s1", "Spec": SERVICE, "ServiceStatus": status}]
 
-        fake.answers["GET", "/services"] = (200, held)
+        fake.answers["GET", "/services"] = (200, list_services)
         fake.answers["GET", "/services/s1"] = (200, {"ID": "s1", "Spec": SERVICE})
         return {"ID": "s1"}
 

@@ -9,7 +9,7 @@ import pytest
 
 from provision.agent.docker.stack_specs import differences, other_mode, spec_for_update
 
-WANTED: dict[str, Any] = {
+DESIRED_SPEC: dict[str, Any] = {
     "Name": "st_web",
     "Labels": {"com.docker.stack.namespace": "st"},
     "Mode": {"Replicated": {"Replicas": 2}},
@@ -24,7 +24,7 @@ WANTED: dict[str, Any] = {
 
 def from_engine(**more):
     """Return the Spec with the values that an Engine adds."""
-    current = copy.deepcopy(WANTED)
+    current = copy.deepcopy(DESIRED_SPEC)
     current["TaskTemplate"].update(
         {"ForceUpdate": 3, "Runtime": "container", "Placement": {"Platforms": [{}]}}
     )
@@ -36,23 +36,23 @@ def from_engine(**more):
     return current
 
 
-def test_values_that_an_engine_adds_are_no_difference():
-    assert differences(from_engine(), WANTED) == {}
+def test_values_that_an_engine_adds_do_not_count_as_differences():
+    assert differences(from_engine(), DESIRED_SPEC) == {}
 
 
-def test_order_and_the_default_tag_are_no_difference():
+def test_order_and_the_default_tag_do_not_count_as_differences():
     mounts = [{"Type": "volume", "Source": name, "Target": f"/{name}"} for name in "ab"]
-    current, wanted = copy.deepcopy(WANTED), copy.deepcopy(WANTED)
+    current, desired_spec = copy.deepcopy(DESIRED_SPEC), copy.deepcopy(DESIRED_SPEC)
     current["TaskTemplate"]["ContainerSpec"].update(
         {"Image": "i:latest@sha256:" + "a" * 64, "Mounts": mounts, "Env": ["A=1", "B=2"]}
     )
-    wanted["TaskTemplate"]["ContainerSpec"].update(
+    desired_spec["TaskTemplate"]["ContainerSpec"].update(
         {"Image": "i", "Mounts": mounts[::-1], "Env": ["B=2", "A=1"]}
     )
-    assert differences(current, wanted) == {}
+    assert differences(current, desired_spec) == {}
     current["TaskTemplate"]["ContainerSpec"]["Args"] = ["one", "two"]
-    wanted["TaskTemplate"]["ContainerSpec"]["Args"] = ["two", "one"]
-    assert list(differences(current, wanted)) == ["TaskTemplate.ContainerSpec.Args"]
+    desired_spec["TaskTemplate"]["ContainerSpec"]["Args"] = ["two", "one"]
+    assert list(differences(current, desired_spec)) == ["TaskTemplate.ContainerSpec.Args"]
 
 
 @pytest.mark.parametrize(
@@ -66,26 +66,28 @@ def test_order_and_the_default_tag_are_no_difference():
     ],
 )
 def test_each_difference_is_found(change, path):
-    assert list(differences(from_engine(**change), WANTED)) == [path]
+    assert list(differences(from_engine(**change), DESIRED_SPEC)) == [path]
 
 
 def test_a_removed_setting_is_a_difference():
-    wanted = copy.deepcopy(WANTED)
-    del wanted["TaskTemplate"]["ContainerSpec"]["Env"]
+    desired_spec = copy.deepcopy(DESIRED_SPEC)
+    del desired_spec["TaskTemplate"]["ContainerSpec"]["Env"]
     path = "TaskTemplate.ContainerSpec.Env"
-    assert differences(from_engine(), wanted) == {path: (["A=1"], None)}
+    assert differences(from_engine(), desired_spec) == {path: (["A=1"], None)}
 
 
 def test_another_image_or_digest_is_a_difference():
-    wanted = copy.deepcopy(WANTED)
+    desired_spec = copy.deepcopy(DESIRED_SPEC)
     for image in ("i:2", "i:1@sha256:" + "b" * 64):
-        wanted["TaskTemplate"]["ContainerSpec"]["Image"] = image
-        assert list(differences(from_engine(), wanted)) == ["TaskTemplate.ContainerSpec.Image"]
+        desired_spec["TaskTemplate"]["ContainerSpec"]["Image"] = image
+        assert list(differences(from_engine(), desired_spec)) == [
+            "TaskTemplate.ContainerSpec.Image"
+        ]
 
 
 def test_an_update_keeps_the_counter_of_forced_updates():
-    assert spec_for_update(from_engine(), WANTED)["TaskTemplate"]["ForceUpdate"] == 3
-    assert "ForceUpdate" not in WANTED["TaskTemplate"]
+    assert spec_for_update(from_engine(), DESIRED_SPEC)["TaskTemplate"]["ForceUpdate"] == 3
+    assert "ForceUpdate" not in DESIRED_SPEC["TaskTemplate"]
 
 
 def test_a_change_of_the_mode_is_found():

@@ -1,4 +1,4 @@
-"""Secrets and configs of a swarm."""
+"""Test the secrets and configs of a swarm."""
 
 from __future__ import annotations
 

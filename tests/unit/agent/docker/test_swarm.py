@@ -1,4 +1,4 @@
-"""Certificates, settings, nodes and networks of a swarm."""
+"""Test the certificates, settings, nodes and networks of a swarm."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ from provision.agent.task import ModuleFailed
 
 
 def certificate(path, cluster):
-    """Return a certificate of a node. Its O is the swarm, its OU the role, and its CN the node."""
+    """Write a node certificate. Its O is the swarm, its OU the role, and its CN the node."""
     key = ec.generate_private_key(ec.SECP256R1())
     names = [(NameOID.ORGANIZATION_NAME, cluster)] if cluster else []
     names += [(NameOID.ORGANIZATIONAL_UNIT_NAME, "swarm-worker"), (NameOID.COMMON_NAME, "node")]
     issuer = [x509.NameAttribute(NameOID.COMMON_NAME, "swarm-ca")]
     now = dt.datetime(2030, 1, 1, tzinfo=dt.UTC)
-    openssl = (
+    node_certificate = (
         x509.CertificateBuilder()
         .subject_name(x509.Name([x509.NameAttribute(oid, text) for oid, text in names]))
         .issuer_name(x509.Name(issuer))
@@ -43,7 +43,7 @@ def certificate(path, cluster):
         .sign(key, hashes.SHA256())
     )
     path.parent.mkdir(parents=True, exist_ok=True)
-    pem = openssl.public_bytes(serialization.Encoding.PEM)
+    pem = node_certificate.public_bytes(serialization.Encoding.PEM)
     path.write_bytes(pem + b"-----BEGIN CERTIFICATE-----\nnot read\n-----END CERTIFICATE-----\n")
 
 
@@ -78,10 +78,10 @@ def test_a_join_token_of_another_swarm_is_reported(tmp_path):
     (folder / "swarm-root-ca.crt").write_text("this swarm's CA\n")
     swarm = {"LocalNodeState": "active", "NodeID": "n"}
     membership = Membership({"DockerRootDir": str(tmp_path), "Swarm": swarm})
-    own = authority_digest(str(folder / "swarm-root-ca.crt"))
-    assert own is not None
-    assert len(own) == 50
-    assert other_swarm(membership, {"join_token": f"SWMTKN-1-{own}-secret"}) == []
+    digest = authority_digest(str(folder / "swarm-root-ca.crt"))
+    assert digest is not None
+    assert len(digest) == 50
+    assert other_swarm(membership, {"join_token": f"SWMTKN-1-{digest}-secret"}) == []
     error = other_swarm(membership, {"join_token": f"SWMTKN-1-{'0' * 50}-secret"})
     assert "is in swarm mine" in error[0]
     assert "secret" not in error[0]
@@ -110,10 +110,10 @@ def test_differing_swarm_settings_are_found():
         "labels": ({}, {"a": "1"}),
         "election_tick": (10, 20),
     }
-    after = with_settings(spec, args)
-    assert after["Raft"] == {"ElectionTick": 20}
+    new_spec = with_settings(spec, args)
+    assert new_spec["Raft"] == {"ElectionTick": 20}
     assert spec["Raft"] == {"ElectionTick": 10}
-    assert differences(after, args) == {}
+    assert differences(new_spec, args) == {}
 
 
 def test_the_ca_key_is_only_sent_with_a_rotation():
@@ -138,8 +138,8 @@ def test_the_ca_key_is_only_sent_with_a_rotation():
 def test_node_labels_are_merged_or_replaced(args, labels):
     spec = {"Labels": {"a": "1", "b": "2"}, "Role": "worker", "Availability": "drain"}
     validated = docker_node.SPEC.validate({"hostname": "h", **args}, on_node=True)
-    after = docker_node.changed_spec(spec, validated)
-    assert after == dict(spec, Labels=labels)
+    new_spec = docker_node.changed_spec(spec, validated)
+    assert new_spec == dict(spec, Labels=labels)
 
 
 def test_an_ambiguous_node_name_is_refused(fake):
@@ -174,9 +174,9 @@ def test_an_update_is_retried_after_a_conflict(fake):
         {"message": "rpc error: code = Unknown desc = update out of sequence"},
     )
     with pytest.raises(ModuleFailed, match="out of sequence"):
-        update_object(Engine(fake.host), "/nodes/n", lambda now: now["Spec"])
-    sent = [(query["version"], body) for method, _, _, query, body in fake.requests if query]
-    assert sent == [(str(number), {"N": number}) for number in range(1, 6)]
+        update_object(Engine(fake.host), "/nodes/n", lambda node: node["Spec"])
+    updates = [(query["version"], body) for method, _, _, query, body in fake.requests if query]
+    assert updates == [(str(number), {"N": number}) for number in range(1, 6)]
 
 
 def without_leader_once(fake, then):
@@ -190,7 +190,7 @@ def without_leader_once(fake, then):
 
 
 def test_a_role_change_waits_for_a_leader_election(fake):
-    """This happens if the leader itself is demoted."""
+    """Demoting the leader causes an election."""
     swarm = {"LocalNodeState": "active", "ControlAvailable": True}
     fake.answers["GET", "/info"] = (200, {"Name": "one", "Swarm": swarm})
     without_leader_once(fake, {"ID": "n", "Spec": {"Role": "worker"}})

@@ -1,4 +1,4 @@
-"""Run modules in this process instead of an agent."""
+"""Run modules in this process instead of in an agent."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Call = Callable[..., dict[str, Any]]
 
 @pytest.fixture
 def call() -> Call:
-    """Return a function that runs a module and returns its result, also that of a failure."""
+    """Return a function that runs a module and returns its result, even if the module fails."""
 
     def call(
         name: str, /, check: bool = False, diff: bool = False, blob: bytes = b"", **args: Any

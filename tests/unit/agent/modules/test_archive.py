@@ -48,8 +48,8 @@ def test_files_can_be_excluded_and_removed(call: Any, tree: Path) -> None:
         assert archive.namelist() == ["a"]
     assert result["arcroot"] == f"{tree}/"
     assert sorted(os.listdir(tree)) == ["link", "sub"]  # noqa: PTH208
-    none = call("archive", path=f"{tree}/none*", dest=str(dest))
-    assert none["failed"] and "there is nothing to archive" in none["msg"]
+    no_match = call("archive", path=f"{tree}/none*", dest=str(dest))
+    assert no_match["failed"] and "there is nothing to archive" in no_match["msg"]
 
 
 def test_a_single_file_is_compressed(call: Any, tree: Path) -> None:

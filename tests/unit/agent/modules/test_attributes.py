@@ -37,8 +37,8 @@ def test_flags_are_only_set_if_they_differ(
     )
     args = {"path": str(tmp_path / "f"), "state": "touch", "modification_time": "preserve"}
     call("file", access_time="preserve", **args)
-    looked = call("file", attributes="+a", access_time="preserve", check=True, **args)
-    assert looked["changed"] and flags["now"] == "e"
+    check_result = call("file", attributes="+a", access_time="preserve", check=True, **args)
+    assert check_result["changed"] and flags["now"] == "e"
     assert call("file", attr="+a", access_time="preserve", **args)["changed"]
     assert flags["now"] == "ea"
     assert not call("file", attributes="+a", access_time="preserve", **args)["changed"]
@@ -47,21 +47,21 @@ def test_flags_are_only_set_if_they_differ(
 @pytest.fixture
 def contexts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, bytes]:
     """Simulate SELinux, and return the context of each path."""
-    stored: dict[str, bytes] = {}
+    contexts_by_path: dict[str, bytes] = {}
     enforce = tmp_path / "enforce"
     enforce.write_text("1")
     monkeypatch.setattr(selinux, "ENFORCE_FILE", str(enforce))
 
     def get(path: str, name: str, *, follow_symlinks: bool = True) -> bytes:
         assert name == "security.selinux"
-        return stored.get(os.path.realpath(path), b"system_u:object_r:tmp_t:s0\0")
+        return contexts_by_path.get(os.path.realpath(path), b"system_u:object_r:tmp_t:s0\0")
 
     def put(path: str, name: str, value: bytes, *, follow_symlinks: bool = True) -> None:
-        stored[os.path.realpath(path)] = value
+        contexts_by_path[os.path.realpath(path)] = value
 
     monkeypatch.setattr(os, "getxattr", get)
     monkeypatch.setattr(os, "setxattr", put)
-    return stored
+    return contexts_by_path
 
 
 def test_a_context_is_changed_as_requested(

@@ -50,15 +50,15 @@ def test_check_mode_runs_nothing(call: Any, tmp_path: Path) -> None:
     result = call("command", cmd="touch x", chdir=str(tmp_path), check=True)
     assert result["skipped"] and not result["changed"]
     assert result["rc"] == 0 and result["stdout"] == "" and result["stdout_lines"] == []
-    decided = call("shell", cmd="touch x", creates="x", chdir=str(tmp_path), check=True)
-    assert decided["changed"] and "skipped" not in decided
+    with_creates = call("shell", cmd="touch x", creates="x", chdir=str(tmp_path), check=True)
+    assert with_creates["changed"] and "skipped" not in with_creates
     assert list(tmp_path.iterdir()) == []
 
 
 def test_stdin_and_newlines_can_be_configured(call: Any) -> None:
     assert call("command", cmd="cat", stdin="hi", strip_empty_ends=False)["stdout"] == "hi\n"
-    given = call("command", cmd="cat", stdin="hi", stdin_add_newline=False, strip_empty_ends=False)
-    assert given["stdout"] == "hi"
+    result = call("command", cmd="cat", stdin="hi", stdin_add_newline=False, strip_empty_ends=False)
+    assert result["stdout"] == "hi"
 
 
 def test_shell_can_use_another_program(call: Any) -> None:

@@ -24,8 +24,8 @@ def copy(call: Call, folder: Path, contents: dict[str, bytes], **more: Any) -> d
         }
         for name, content in contents.items()
     ]
-    given = {"dest": str(folder), "mode": "0644", "content_follows": True, **more}
-    return call("copy", files=files, blob=b"".join(contents.values()), **given)
+    args = {"dest": str(folder), "mode": "0644", "content_follows": True, **more}
+    return call("copy", files=files, blob=b"".join(contents.values()), **args)
 
 
 def names(result: dict[str, Any]) -> list[str]:

@@ -63,8 +63,8 @@ def test_the_status_file_is_parsed(tmp_path: Path) -> None:
     assert [package.name for package in packages.providers["archiver"]] == ["tar"]
     path.write_text(STATUS.replace("1.34+dfsg-1.2", "1.35"))
     os.utime(path, ns=(1, 1))
-    again = dpkg.packages(str(path)).installed("tar")
-    assert again and again.version == "1.35"
+    updated_tar = dpkg.packages(str(path)).installed("tar")
+    assert updated_tar and updated_tar.version == "1.35"
     with pytest.raises(ModuleFailed, match="Debian"):
         dpkg.packages(str(tmp_path / "none"))
 
@@ -90,23 +90,23 @@ def test_invalid_package_requests_are_refused() -> None:
 
 
 def test_errors_contain_the_relevant_lines_of_apt() -> None:
-    err = (
+    stderr = (
         "W: noise\nThe following packages have unmet dependencies:\n"
         " a : Depends: b (>= 2) but 1 is to be installed\n"
         "E: Unable to correct problems, you have held broken packages.\n"
     )
-    message = aptget.failure_reason(Completed(100, "Reading package lists...\n", err))
+    message = aptget.failure_reason(Completed(100, "Reading package lists...\n", stderr))
     assert message.startswith("a : Depends: b (>= 2) but 1 is to be installed; E: Unable")
-    locked = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 1 (apt)"
-    assert "lock_timeout" in aptget.failure_reason(Completed(100, "", locked))
+    lock_error = "E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 1 (apt)"
+    assert "lock_timeout" in aptget.failure_reason(Completed(100, "", lock_error))
 
 
 def test_the_output_of_a_simulation_is_parsed() -> None:
-    out = (
+    stdout = (
         "Inst hello (2.10-3 Debian:12.5/stable [amd64])\n"
         "Inst tar [1.34] (1.35 Debian:12/stable [amd64]) []\nRemv tree [2.1.0-1]\nConf hello (x)\n"
     )
-    assert aptget.parse_simulation(out) == [
+    assert aptget.parse_simulation(stdout) == [
         ("Inst", "hello", None, "2.10-3"),
         ("Inst", "tar", "1.34", "1.35"),
         ("Remv", "tree", "2.1.0-1", None),

@@ -38,14 +38,14 @@ def test_lineinfile_adds_changes_and_removes_lines(
 ) -> None:
     path = tmp_path / "f"
     path.write_text(TEXT)
-    looked = call("lineinfile", path=str(path), check=True, **args)
+    check_result = call("lineinfile", path=str(path), check=True, **args)
     assert path.read_text() == TEXT
     result = call("lineinfile", path=str(path), diff=True, **args)
     assert path.read_text() == expected
-    assert result["changed"] == looked["changed"] == (expected != TEXT)
+    assert result["changed"] == check_result["changed"] == (expected != TEXT)
     assert result["diff"][0]["after"] == expected
     again = call("lineinfile", path=str(path), **args)
-    assert not again["changed"] or (args.get("firstmatch") is None and args.get("backrefs"))
+    assert not again["changed"]
 
 
 def test_lineinfile_adds_a_newline_to_the_last_line(call: Any, tmp_path: Path) -> None:
@@ -71,8 +71,8 @@ def test_lineinfile_refuses_invalid_arguments(call: Any, tmp_path: Path) -> None
     assert "regular expression" in call("lineinfile", path=str(path), line="x", regexp="(")["msg"]
     assert "needs line" in call("lineinfile", path=str(path), regexp="x")["msg"]
     assert "needs regexp" in call("lineinfile", path=str(path), line="x", backrefs=True)["msg"]
-    bad = call("lineinfile", path=str(path), line="x", validate="false %s")
-    assert bad["failed"] and path.read_text() == TEXT
+    invalid_result = call("lineinfile", path=str(path), line="x", validate="false %s")
+    assert invalid_result["failed"] and path.read_text() == TEXT
 
 
 def test_an_edited_link_stays_a_link(call: Any, tmp_path: Path) -> None:

@@ -111,11 +111,11 @@ class TestCopy:
 
     def test_new_and_existing_files_get_their_modes(self, call: Any, tmp_path: Path) -> None:
         dest = tmp_path / "f"
-        old = os.umask(0o027)
+        old_umask = os.umask(0o027)
         try:
             call("copy", dest=str(dest), content="1")
         finally:
-            os.umask(old)
+            os.umask(old_umask)
         assert mode_of(dest) == 0o640
         dest.chmod(0o600)
         assert call("copy", dest=str(dest), content="2")["mode"] == "0600"
@@ -161,11 +161,13 @@ class TestCopy:
     def test_files_are_backed_up_and_validated(self, call: Any, tmp_path: Path) -> None:
         dest = tmp_path / "f.conf"
         dest.write_text("old")
-        bad = call("copy", dest=str(dest), content="new", validate="grep -q old %s")
-        assert bad["failed"] and "failed to validate" in bad["msg"]
+        invalid_result = call("copy", dest=str(dest), content="new", validate="grep -q old %s")
+        assert invalid_result["failed"] and "failed to validate" in invalid_result["msg"]
         assert dest.read_text() == "old" and len(list(tmp_path.iterdir())) == 1
-        good = call("copy", dest=str(dest), content="new", validate="grep -q new %s", backup=True)
-        assert Path(good["backup_file"]).read_text() == "old"
+        valid_result = call(
+            "copy", dest=str(dest), content="new", validate="grep -q new %s", backup=True
+        )
+        assert Path(valid_result["backup_file"]).read_text() == "old"
 
     def test_links_are_handled(self, call: Any, tmp_path: Path) -> None:
         real, link = tmp_path / "real", tmp_path / "link"
@@ -187,9 +189,9 @@ class TestCopy:
         assert call("copy", **args)["changed"]
         assert mode_of(tmp_path / "dest" / "src" / "sub" / "f") == 0o755
         assert not call("copy", **args)["changed"]
-        single = {"src": str(src / "sub" / "f"), "dest": str(tmp_path / "g"), "remote_src": True}
-        assert call("copy", **single, mode="preserve")["mode"] == "0755"
-        assert not call("copy", **single, mode="preserve")["changed"]
+        file_args = {"src": str(src / "sub" / "f"), "dest": str(tmp_path / "g"), "remote_src": True}
+        assert call("copy", **file_args, mode="preserve")["mode"] == "0755"
+        assert not call("copy", **file_args, mode="preserve")["changed"]
 
 
 class TestFile:
@@ -205,7 +207,7 @@ class TestFile:
         path.with_name("f").write_text("")
         assert call("file", path=str(path.with_name("f")), state="directory")["failed"]
 
-    def test_recurse_changes_the_content(self, call: Any, tmp_path: Path) -> None:
+    def test_recurse_applies_the_mode_to_the_whole_tree(self, call: Any, tmp_path: Path) -> None:
         inner = tmp_path / "d" / "x" / "f"
         inner.parent.mkdir(parents=True)
         inner.write_text("")
@@ -289,13 +291,14 @@ def test_tempfile_creates_private_files(call: Any, tmp_path: Path) -> None:
 
 @contextlib.contextmanager
 def readable_files(folder: Path) -> Iterator[set[str]]:
-    """Collect the files of a folder that other users could read at any moment of the block."""
+    """Collect the files in a folder that other users can read at any point during the block."""
     names: set[str] = set()
 
-    def look(*_: object) -> None:
+    def record_readable(*_: object) -> None:
         names.update(e.name for e in os.scandir(folder) if e.is_file() and e.stat().st_mode & 0o077)
 
-    sys.setprofile(look)  # Python calls this before and after every function, including C functions
+    # Python calls a profiler before and after every function, including C functions.
+    sys.setprofile(record_readable)
     try:
         yield names
     finally:

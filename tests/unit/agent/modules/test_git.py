@@ -39,15 +39,15 @@ def test_git_clones_updates_and_pins_a_version(call: Any, source: Path, tmp_path
     dest = tmp_path / "a" / "b"
     args = {"repo": str(source), "dest": str(dest)}
     head = git(source, "rev-parse", "HEAD")
-    looked = call("git", check=True, **args)
-    assert looked["changed"] and looked["after"] == head and not dest.exists()
+    check_result = call("git", check=True, **args)
+    assert check_result["changed"] and check_result["after"] == head and not dest.exists()
     result = call("git", **args)
     assert result["changed"] and result["before"] is None and result["after"] == head
     assert not call("git", **args)["changed"]
-    newer = commit(source, "three")
-    assert call("git", check=True, **args)["after"] == newer
+    new_commit = commit(source, "three")
+    assert call("git", check=True, **args)["after"] == new_commit
     assert not call("git", update=False, **args)["changed"]
-    assert call("git", **args)["after"] == newer and (dest / "f").read_text() == "three"
+    assert call("git", **args)["after"] == new_commit and (dest / "f").read_text() == "three"
     assert call("git", version="v1", **args)["changed"] and (dest / "f").read_text() == "one"
     assert not call("git", version=git(source, "rev-parse", "v1"), **args)["changed"]
 
@@ -60,10 +60,10 @@ def test_local_changes_are_kept_without_force(call: Any, source: Path, tmp_path:
     assert refused["failed"] and "Local modifications" in refused["msg"]
     assert call("git", force=True, **args)["changed"]
     assert (tmp_path / "c" / "f").read_text() == "two"
-    full = tmp_path / "full"
-    full.mkdir()
-    (full / "x").write_text("")
-    assert "not empty" in call("git", repo=str(source), dest=str(full))["msg"]
+    nonempty_folder = tmp_path / "full"
+    nonempty_folder.mkdir()
+    (nonempty_folder / "x").write_text("")
+    assert "not empty" in call("git", repo=str(source), dest=str(nonempty_folder))["msg"]
 
 
 def test_git_supports_shallow_bare_and_separate_repositories(
@@ -78,11 +78,11 @@ def test_git_supports_shallow_bare_and_separate_repositories(
     assert call("git", **bare)["changed"] and not call("git", **bare)["changed"]
     commit(source, "four")
     assert call("git", **bare)["changed"]
-    moved = {"repo": str(source), "dest": str(tmp_path / "m")}
-    call("git", **moved)
-    result = call("git", separate_git_dir=str(tmp_path / "m.git"), **moved)
+    separate_args = {"repo": str(source), "dest": str(tmp_path / "m")}
+    call("git", **separate_args)
+    result = call("git", separate_git_dir=str(tmp_path / "m.git"), **separate_args)
     assert result["git_dir_now"] == str(tmp_path / "m.git") and (tmp_path / "m" / ".git").is_file()
-    assert not call("git", separate_git_dir=str(tmp_path / "m.git"), **moved)["changed"]
+    assert not call("git", separate_git_dir=str(tmp_path / "m.git"), **separate_args)["changed"]
 
 
 def test_submodules_are_updated(
@@ -116,9 +116,9 @@ def test_git_writes_an_archive(call: Any, source: Path, tmp_path: Path) -> None:
 
 
 def test_errors_contain_the_output_of_git(call: Any, source: Path, tmp_path: Path) -> None:
-    wrong = call("git", repo=str(source), dest=str(tmp_path / "w"), version="nowhere")
-    assert wrong["failed"] and "nowhere" in wrong["msg"]
-    none = call("git", repo=str(tmp_path / "none"), dest=str(tmp_path / "n"))
-    assert "does not exist" in none["msg"]
+    unknown_version = call("git", repo=str(source), dest=str(tmp_path / "w"), version="nowhere")
+    assert unknown_version["failed"] and "nowhere" in unknown_version["msg"]
+    missing_repo = call("git", repo=str(tmp_path / "none"), dest=str(tmp_path / "n"))
+    assert "does not exist" in missing_repo["msg"]
     unsigned = call("git", repo=str(source), dest=str(tmp_path / "u"), verify_commit=True)
     assert "signature" in unsigned["msg"]

@@ -42,8 +42,8 @@ class Handler(BaseHTTPRequestHandler):
             "headers": {k.lower(): v for k, v in self.headers.items()},
         }
         if self.path.startswith("/redirect/"):
-            _, _, code, where = self.path.split("/")
-            return self.answer(int(code), b"", Location="/" + where)
+            _, _, code, target = self.path.split("/")
+            return self.answer(int(code), b"", Location="/" + target)
         if self.path == "/auth" and not self.headers.get("Authorization"):
             return self.answer(401, b"", **{"WWW-Authenticate": 'Basic realm="x"'})
         if self.path == "/missing":
@@ -71,11 +71,11 @@ class Handler(BaseHTTPRequestHandler):
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[str]:
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as served:
-        thread = threading.Thread(target=served.serve_forever, args=(0.05,), daemon=True)
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as http_server:
+        thread = threading.Thread(target=http_server.serve_forever, args=(0.05,), daemon=True)
         thread.start()
-        yield f"http://127.0.0.1:{served.server_address[1]}"
-        served.shutdown()
+        yield f"http://127.0.0.1:{http_server.server_address[1]}"
+        http_server.shutdown()
 
 
 def test_uri_returns_the_response(call: Any, server: str) -> None:
@@ -131,8 +131,8 @@ def test_credentials_are_sent(call: Any, server: str) -> None:
     assert call("uri", url=server + "/auth", **args)["json"]["headers"]["authorization"] == basic
     request = call("uri", url=server + "/y", force_basic_auth=True, **args)["json"]
     assert request["headers"]["authorization"] == basic
-    with_both = server.replace("//", "//me:se%20cret@") + "/auth"
-    result = call("uri", url=with_both)
+    url_with_credentials = server.replace("//", "//me:se%20cret@") + "/auth"
+    result = call("uri", url=url_with_credentials)
     assert result["status"] == 200 and "cret" not in result["url"]
 
 
@@ -161,10 +161,10 @@ def test_a_missing_response_is_a_failure(call: Any, tmp_path: Path) -> None:
 
 def test_uri_can_use_a_unix_socket(call: Any, tmp_path: Path) -> None:
     path = str(tmp_path / "s")
-    with socketserver.UnixStreamServer(path, Handler) as served:
-        threading.Thread(target=served.serve_forever, args=(0.05,), daemon=True).start()
+    with socketserver.UnixStreamServer(path, Handler) as http_server:
+        threading.Thread(target=http_server.serve_forever, args=(0.05,), daemon=True).start()
         result = call("uri", url="http://engine/_ping", unix_socket=path)
-        served.shutdown()
+        http_server.shutdown()
     assert result["json"]["path"] == "/_ping" and result["json"]["headers"]["host"] == "engine"
 
 

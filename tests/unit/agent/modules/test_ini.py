@@ -48,26 +48,26 @@ def test_ini_file_edits_options_and_sections(
 ) -> None:
     path = tmp_path / "f.ini"
     path.write_text(TEXT)
-    looked = call("ini_file", path=str(path), check=True, **args)
+    check_result = call("ini_file", path=str(path), check=True, **args)
     assert path.read_text() == TEXT
     result = call("ini_file", path=str(path), **args)
     assert path.read_text() == expected
-    assert result["changed"] == looked["changed"] == (expected != TEXT)
+    assert result["changed"] == check_result["changed"] == (expected != TEXT)
     assert not call("ini_file", path=str(path), **args)["changed"]
 
 
 def test_invalid_arguments_are_refused(call: Any, tmp_path: Path) -> None:
     path = str(tmp_path / "f")
     assert "allow_no_value" in call("ini_file", path=path, section="a", option="x")["msg"]
-    missing = call("ini_file", path=path, section="a", option="x", value="1", create=False)
-    assert missing["failed"] and not Path(path).exists()
+    result = call("ini_file", path=path, section="a", option="x", value="1", create=False)
+    assert result["failed"] and not Path(path).exists()
 
 
 def test_a_section_is_selected_by_its_options(call: Any, tmp_path: Path) -> None:
     path = tmp_path / "f"
     path.write_text("[p]\nname = a\n[p]\nname = b\n")
-    wanted = [{"option": "name", "value": "b"}]
-    args = {"path": str(path), "section": "p", "section_has_values": wanted}
+    required_values = [{"option": "name", "value": "b"}]
+    args = {"path": str(path), "section": "p", "section_has_values": required_values}
     call("ini_file", option="k", value="1", **args)
     assert path.read_text() == "[p]\nname = a\n[p]\nname = b\nk = 1\n"
     call("ini_file", state="absent", **args)
@@ -77,20 +77,20 @@ def test_a_section_is_selected_by_its_options(call: Any, tmp_path: Path) -> None
 @given(st.text("[]=#; \nab", max_size=60), st.sampled_from(["a", "b", None]))
 def test_setting_an_option_changes_nothing_else(text: str, section: str | None) -> None:
     document = ini_file.Document(editing.lines_of(text), STYLE)
-    plain = document.text()
-    assert plain == text + ("\n" if text and not text.endswith("\n") else "")
+    original_text = document.text()
+    assert original_text == text + ("\n" if text and not text.endswith("\n") else "")
     target = document.find(section) or document.add(section)
     document.set(target, "key", ["v"], exclusive=True, inactive=False)
-    again = ini_file.Document(editing.lines_of(document.text()), STYLE)
-    written = again.find(section)
-    assert written is not None
-    assert again.set(written, "key", ["v"], exclusive=True, inactive=False) == ""
-    assert again.unset(written, "key", None)
-    assert sorted(again.text().split("\n")) == sorted(
-        ini_file.Document(editing.lines_of(plain), STYLE).text().split("\n")
+    reparsed = ini_file.Document(editing.lines_of(document.text()), STYLE)
+    written_section = reparsed.find(section)
+    assert written_section is not None
+    assert reparsed.set(written_section, "key", ["v"], exclusive=True, inactive=False) == ""
+    assert reparsed.unset(written_section, "key", None)
+    assert sorted(reparsed.text().split("\n")) == sorted(
+        ini_file.Document(editing.lines_of(original_text), STYLE).text().split("\n")
         + (
             [f"[{section}]"]
-            if f"[{section}]" not in map(str.rstrip, plain.split("\n")) and section
+            if f"[{section}]" not in map(str.rstrip, original_text.split("\n")) and section
             else []
         )
     )

@@ -16,20 +16,20 @@ def test_keys_of_a_host_are_added_and_removed(call: Any, tmp_path: Path) -> None
     path = tmp_path / "kh"
     path.write_text("# kept\n@cert-authority *.example ssh-rsa AAAA\nother ssh-rsa AAAA\n")
     args = {"path": str(path), "name": "Host"}
-    head = path.read_text()
+    original_text = path.read_text()
     assert call("known_hosts", key=f"host {ONE}", check=True, **args)["changed"]
-    assert path.read_text() == head
+    assert path.read_text() == original_text
     assert call("known_hosts", key=f"host {ONE}\nhost {RSA}", **args)["changed"]
     assert not call("known_hosts", key=f"host {RSA}", **args)["changed"]
-    assert path.read_text() == head + f"host {ONE}\nhost {RSA}\n"
+    assert path.read_text() == original_text + f"host {ONE}\nhost {RSA}\n"
     # A key replaces the old key of the same type.
     assert call("known_hosts", key=f"host,10.0.0.1 {TWO}", **args)["changed"]
-    assert path.read_text() == head + f"host {RSA}\nhost,10.0.0.1 {TWO}\n"
+    assert path.read_text() == original_text + f"host {RSA}\nhost,10.0.0.1 {TWO}\n"
     assert call("known_hosts", key=f"host {ONE}", state="absent", **args)["changed"]
-    assert path.read_text() == head + f"host {RSA}\n"
+    assert path.read_text() == original_text + f"host {RSA}\n"
     assert call("known_hosts", state="absent", **args)["changed"]
     assert not call("known_hosts", state="absent", **args)["changed"]
-    assert path.read_text() == head
+    assert path.read_text() == original_text
 
 
 def test_host_names_can_be_hashed(call: Any, tmp_path: Path) -> None:

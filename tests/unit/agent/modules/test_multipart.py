@@ -21,8 +21,8 @@ def test_a_server_can_decode_the_form() -> None:
         "coded": {"content": "x" * 60, "multipart_encoding": "base64"},
         "twice": ["1", "2"],
     }
-    body, kind = multipart.encode(fields, lambda path: path.encode())
-    head = f"Content-Type: {kind}\r\nMIME-Version: 1.0\r\n\r\n".encode()
+    body, content_type = multipart.encode(fields, lambda path: path.encode())
+    head = f"Content-Type: {content_type}\r\nMIME-Version: 1.0\r\n\r\n".encode()
     parts = list(BytesParser(policy=HTTP).parsebytes(head + body).iter_parts())
     names = [part.get_param("name", header="content-disposition") for part in parts]
     assert names == ["plain", "number", "file", "given", "coded", "twice", "twice"]

@@ -39,13 +39,13 @@ def test_pip_installs_and_removes_packages(call: Any, program: str, tmp_path: Pa
     assert result["changed"] and result["name"] == ["One", "two>=1,<2"]
     assert result["cmd"] == [program, "install", "--no-deps", "-q", "One", "two>=1,<2"]
     assert not call("pip", **args)["changed"]
-    same = {"executable": program, "name": "one", "version": "1.0", "check": True}
-    assert not call("pip", **same)["changed"]
-    assert call("pip", **{**same, "version": "2.0"})["changed"]
-    absent = {"executable": program, "name": ["two"], "state": "absent"}
-    assert call("pip", check=True, **absent)["changed"]
-    assert call("pip", **absent)["changed"] and not call("pip", **absent)["changed"]
-    assert not call("pip", check=True, **absent)["changed"]
+    installed_args = {"executable": program, "name": "one", "version": "1.0", "check": True}
+    assert not call("pip", **installed_args)["changed"]
+    assert call("pip", **{**installed_args, "version": "2.0"})["changed"]
+    absent_args = {"executable": program, "name": ["two"], "state": "absent"}
+    assert call("pip", check=True, **absent_args)["changed"]
+    assert call("pip", **absent_args)["changed"] and not call("pip", **absent_args)["changed"]
+    assert not call("pip", check=True, **absent_args)["changed"]
 
 
 def test_pip_creates_a_virtual_environment(call: Any, program: str, tmp_path: Path) -> None:
@@ -79,5 +79,5 @@ def test_invalid_arguments_are_refused(call: Any, args: dict[str, Any], error: s
     assert error in call("pip", **args)["msg"]
 
 
-def test_names_with_commas_are_joined_again() -> None:
+def test_specifiers_that_were_split_at_commas_are_rejoined() -> None:
     assert pip.join_specifiers(["a>=1", "<2", "b", "c[x]", "!=3"]) == ["a>=1,<2", "b", "c[x],!=3"]

@@ -14,14 +14,14 @@ from provision.agent.task import ModuleTask
 @pytest.fixture
 def words(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Record the arguments of programs instead of running them."""
-    recorded: list[str] = []
+    arguments: list[str] = []
 
     def run(task: ModuleTask, command: list[str], **options: Any) -> Any:
-        recorded.extend(command)
+        arguments.extend(command)
         raise task.fail("not run")
 
     monkeypatch.setattr(ModuleTask, "run", run)
-    return recorded
+    return arguments
 
 
 def test_apt_removes_unused_packages_with_state_latest() -> None:

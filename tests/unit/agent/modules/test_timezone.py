@@ -1,4 +1,4 @@
-"""timezone without the tools and files that only some distributions have."""
+"""The module timezone works without distribution-specific tools and files."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from provision.agent.modules import timezone
 
 @pytest.fixture
 def etc(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder in the place of /etc, and one with the time zones Asia/Tokyo and UTC."""
+    """Return a folder that stands in for /etc and contains the zones Asia/Tokyo and UTC."""
     for name in ("Asia/Tokyo", "UTC"):
         zone = tmp_path / "zoneinfo" / name
         zone.parent.mkdir(parents=True, exist_ok=True)

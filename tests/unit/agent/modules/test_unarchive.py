@@ -14,9 +14,9 @@ TIME = 1_600_000_000
 
 
 def tar(entries: list[tuple[str, Any]], mode: str = "w:gz") -> bytes:
-    """Return an archive of entries with a name and either content or attributes of TarInfo."""
-    out = io.BytesIO()
-    with tarfile.open(fileobj=out, mode=mode) as archive:  # type: ignore[call-overload]
+    """Return a tar archive. Each entry is a name with either content or TarInfo attributes."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode=mode) as archive:  # type: ignore[call-overload]
         for name, content in entries:
             info = tarfile.TarInfo(name)
             info.mtime = TIME
@@ -29,7 +29,7 @@ def tar(entries: list[tuple[str, Any]], mode: str = "w:gz") -> bytes:
                 for key, value in content.items():
                     setattr(info, key, value)
             archive.addfile(info, io.BytesIO(data))
-    return out.getvalue()
+    return buffer.getvalue()
 
 
 GOOD = [
@@ -67,14 +67,14 @@ def test_tar_archives_are_unpacked(call: Any, tmp_path: Path, mode: str) -> None
 
 
 def test_zip_archives_are_unpacked(call: Any, tmp_path: Path) -> None:
-    out = io.BytesIO()
-    with zipfile.ZipFile(out, "w") as archive:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
         info = zipfile.ZipInfo("d/run", (2021, 1, 2, 3, 4, 6))
         info.external_attr = 0o100755 << 16
         archive.writestr(info, "x")
-    assert unpack(call, tmp_path, out.getvalue())["changed"]
+    assert unpack(call, tmp_path, buffer.getvalue())["changed"]
     assert (tmp_path / "d" / "run").stat().st_mode & 0o777 == 0o755
-    assert not unpack(call, tmp_path, out.getvalue())["changed"]
+    assert not unpack(call, tmp_path, buffer.getvalue())["changed"]
 
 
 def test_members_can_be_included_and_excluded(call: Any, tmp_path: Path) -> None:
@@ -139,5 +139,5 @@ def test_absolute_names_stay_inside(call: Any, tmp_path: Path) -> None:
 
 def test_a_damaged_archive_is_reported(call: Any, tmp_path: Path) -> None:
     assert "cannot be unpacked" in unpack(call, tmp_path, b"not an archive")["msg"]
-    cut = tar([("f", bytes(range(256)) * 4000)])[:-500]
-    assert unpack(call, tmp_path, cut)["failed"]
+    truncated_archive = tar([("f", bytes(range(256)) * 4000)])[:-500]
+    assert unpack(call, tmp_path, truncated_archive)["failed"]

@@ -1,4 +1,4 @@
-"""The modules wait_for and find."""
+"""The modules wait_for, find, cron and sysctl."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def listener() -> Any:
 def test_wait_for_checks_ports(call: Any, listener: socket.socket) -> None:
     port = listener.getsockname()[1]
     assert call("wait_for", port=port, timeout=5)["state"] == "started"
-    still = call("wait_for", port=port, state="stopped", timeout=0, msg="still there")
-    assert still["failed"] and still["msg"] == "still there"
+    still_open = call("wait_for", port=port, state="stopped", timeout=0, msg="still there")
+    assert still_open["failed"] and still_open["msg"] == "still there"
     listener.close()
     assert not call("wait_for", port=port, state="stopped", timeout=5)["changed"]
     result = call("wait_for", port=port, timeout=0)
@@ -34,11 +34,11 @@ def test_wait_for_checks_ports(call: Any, listener: socket.socket) -> None:
 
 def test_wait_for_can_match_the_answer_of_a_port(call: Any, listener: socket.socket) -> None:
     def serve() -> None:
-        accepted, _ = listener.accept()
-        with accepted:
-            accepted.sendall(b"SSH-2.0-Open")
+        connection, _ = listener.accept()
+        with connection:
+            connection.sendall(b"SSH-2.0-Open")
             time.sleep(0.05)
-            accepted.sendall(b"SSH_9\r\n")
+            connection.sendall(b"SSH_9\r\n")
 
     threading.Thread(target=serve, daemon=True).start()
     port = listener.getsockname()[1]
@@ -46,17 +46,19 @@ def test_wait_for_can_match_the_answer_of_a_port(call: Any, listener: socket.soc
     assert result["match_groups"] == ["9"] and result["match_groupdict"] == {"v": "9"}
 
 
-def test_wait_for_can_wait_for_the_end_of_connections(call: Any, listener: socket.socket) -> None:
+def test_wait_for_can_wait_until_connections_are_drained(
+    call: Any, listener: socket.socket
+) -> None:
     port = listener.getsockname()[1]
     with socket.create_connection(("127.0.0.1", port)) as client:
-        accepted, _ = listener.accept()
+        connection, _ = listener.accept()
         assert call("wait_for", port=port, state="drained", timeout=0)["failed"]
-        excluded = {"exclude_hosts": ["127.0.0.1"]}
-        assert not call("wait_for", port=port, state="drained", timeout=0, **excluded)["changed"]
+        exclusion = {"exclude_hosts": ["127.0.0.1"]}
+        assert not call("wait_for", port=port, state="drained", timeout=0, **exclusion)["changed"]
         client.close()
-        accepted.close()
-    only = {"active_connection_states": ["ESTABLISHED"]}
-    assert not call("wait_for", port=port, state="drained", timeout=5, **only)["changed"]
+        connection.close()
+    states = {"active_connection_states": ["ESTABLISHED"]}
+    assert not call("wait_for", port=port, state="drained", timeout=5, **states)["changed"]
 
 
 def test_wait_for_checks_paths(call: Any, tmp_path: Path) -> None:

@@ -43,15 +43,17 @@ def variables(cluster: Cluster) -> dict[str, object]:
     return dict(yaml.safe_load(text))
 
 
-def test_consul_servers_have_certificates_for_both_directions(cluster: Cluster) -> None:
+def test_consul_server_certificates_allow_server_and_client_authentication(
+    cluster: Cluster,
+) -> None:
     assert consul_tls.ensure(cluster) == ["lab-node-1", "lab-node-2", "lab-node-3"]
     files = consul_tls.files_of(cluster.store)
     pair, authority = files.read(files.server("lab-node-2")), files.read(files.authority)
     assert pair is not None and authority is not None
     assert pair.issued_by(authority)
     assert {"server.dc1.consul", "localhost", "127.0.0.1", "10.0.0.2", "192.0.2.2"} <= pair.names
-    loaded = x509.load_pem_x509_certificate(pair.certificate.encode())
-    purposes = loaded.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+    certificate = x509.load_pem_x509_certificate(pair.certificate.encode())
+    purposes = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     assert set(purposes) == {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     assert files.read(files.server("lab-node-4")) is None
     assert variables(cluster) == {
@@ -125,7 +127,7 @@ def test_the_environment_names_a_server_and_a_token_file(cluster: Cluster) -> No
         access.variables(cluster, "lab-node-x")
 
 
-def test_tokens_are_not_in_representations(cluster: Cluster) -> None:
+def test_repr_does_not_reveal_the_acl_seed(cluster: Cluster) -> None:
     assert cluster.consul is not None
     assert cluster.consul.seed not in repr(cluster.consul)
     assert cluster.store.read_secrets()["consul_acl_seed"] == cluster.consul.seed
@@ -166,15 +168,15 @@ CLUSTER = cast(Cluster, object())
 
 
 def servers_that_send(monkeypatch: pytest.MonkeyPatch, *snapshots: bytes) -> list[bytes]:
-    """Let the servers send snapshots, one per request, and return those that were requested."""
-    requested: list[bytes] = []
+    """Simulate servers that send one snapshot per request. Return a list of those sent so far."""
+    requested_snapshots: list[bytes] = []
 
     def run(
         cluster: Any, node: Any, script: str, stdin: bytes, *, stdout: IO[bytes] | None = None
     ) -> bytes:
         if stdout is not None:
-            requested.append(snapshots[len(requested)])
-            stdout.write(requested[-1])
+            requested_snapshots.append(snapshots[len(requested_snapshots)])
+            stdout.write(requested_snapshots[-1])
         elif stdin != b"complete":
             raise MachineError("unexpected EOF")
         return b"ID 2-100"
@@ -182,16 +184,16 @@ def servers_that_send(monkeypatch: pytest.MonkeyPatch, *snapshots: bytes) -> lis
     monkeypatch.setattr(backup, "_run", run)
     monkeypatch.setattr(backup, "_curl_header", lambda cluster: b"\n")
     monkeypatch.setattr(backup, "find", lambda cluster, name: None)
-    return requested
+    return requested_snapshots
 
 
 def test_a_damaged_snapshot_is_requested_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    requested = servers_that_send(monkeypatch, b"comp", b"", b"complete")
+    requested_snapshots = servers_that_send(monkeypatch, b"comp", b"", b"complete")
     assert backup.save(CLUSTER, tmp_path / "snap") == "ID 2-100"
     assert (tmp_path / "snap").read_bytes() == b"complete"
-    assert len(requested) == 3
+    assert len(requested_snapshots) == 3
 
 
 def test_damaged_snapshots_do_not_replace_the_old_file(
@@ -238,12 +240,12 @@ def test_a_cluster_without_consul_has_no_raft_group_of_servers() -> None:
     assert quorum(ClusterView(SERVERS, FakeNodes())) is None
 
 
-def test_no_node_leaves_consul_without_a_leader() -> None:
+def test_a_node_cannot_leave_while_consul_has_no_leader() -> None:
     with pytest.raises(MachineError, match="no leader"):
         quorum(ClusterView(SERVERS, FakeNodes({AUTOPILOT: "No cluster leader"})))
 
 
-def test_all_entries_of_a_node_are_found_with_their_removal() -> None:
+def test_all_entries_of_a_node_are_found_with_the_paths_that_remove_them() -> None:
     responses = {
         "/v1/operator/raft/configuration": {
             "Servers": [

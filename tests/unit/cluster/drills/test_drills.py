@@ -94,11 +94,11 @@ def test_a_report_contains_moments_measurements_and_checks(
 
 
 def test_drills_refuse_an_unhealthy_cluster(new_run: Callable[..., DrillRun]) -> None:
-    failing = check("a.b", "all is well")(lambda view: [Finding("n1", "is ill")])
+    failing_check = check("a.b", "all is well")(lambda view: [Finding("n1", "is ill")])
     with pytest.raises(MachineError, match="before the drill: n1 is ill"):
-        new_run(Scripted()).require([failing], 0)
+        new_run(Scripted()).require([failing_check], 0)
     with pytest.raises(MachineError, match="has not recovered after 0 s: n1 is ill"):
-        new_run(Scripted()).wait_for([failing], 0)
+        new_run(Scripted()).wait_for([failing_check], 0)
 
 
 def test_a_missing_recovery_is_an_error(new_run: Callable[..., DrillRun]) -> None:
@@ -142,19 +142,19 @@ def test_the_repair_timer_starts_before_the_fault(new_run: Callable[..., DrillRu
 
 
 def test_a_fault_begins_before_its_command(new_run: Callable[..., DrillRun]) -> None:
-    """The answer of the command may arrive late."""
-    broken: list[float] = []
+    """The start time is taken first, because the command's response may arrive late."""
+    fault_times: list[float] = []
 
     class Watched(Scripted):
         def run(self, node: str, command: str, stdin: str = "") -> Answer:
             if "break it" in command:
-                broken.append(drill.elapsed)
+                fault_times.append(drill.elapsed)
             return super().run(node, command, stdin)
 
     drill = new_run(Watched())
     with drill.cleanup:
         fault = Fault(drill, NODE, "break it", "repair it")
-    assert 0 < fault.began <= broken[0]
+    assert 0 < fault.began <= fault_times[0]
 
 
 def test_a_fault_is_repaired_once(new_run: Callable[..., DrillRun]) -> None:
@@ -193,7 +193,7 @@ def test_leftovers_of_a_killed_drill_are_repaired_on_all_nodes() -> None:
     assert repair_leftovers(ClusterView(NODES, Scripted(rc=1))) == []
 
 
-LISTED = [
+SWARM_NODES = [
     {
         "Description": {"Hostname": node.name},
         "Status": {"State": "down" if node.name.endswith("2") else "ready"},
@@ -203,8 +203,10 @@ LISTED = [
 ]
 
 
-def test_leaders_and_states_are_those_that_the_asked_node_knows() -> None:
-    view = ClusterView(NODES, FakeNodes({"/nodes": LISTED, "/v1/status/leader": '"10.0.0.1:8300"'}))
+def test_leaders_and_node_states_come_from_the_queried_node() -> None:
+    view = ClusterView(
+        NODES, FakeNodes({"/nodes": SWARM_NODES, "/v1/status/leader": '"10.0.0.1:8300"'})
+    )
     assert leaders.swarm_leader(view, NODE) == NODES[2]
     assert leaders.node_state(view, NODE, NODES[1]) == "down"
     assert leaders.consul_leader(view, NODE) == NODE
@@ -218,19 +220,19 @@ def test_leaders_and_states_are_those_that_the_asked_node_knows() -> None:
 def test_a_follower_is_chosen_unless_the_user_names_a_node(
     new_run: Callable[..., DrillRun],
 ) -> None:
-    responses = {"/nodes": LISTED, "/v1/status/leader": '"10.0.0.4:8300"'}
+    responses = {"/nodes": SWARM_NODES, "/v1/status/leader": '"10.0.0.4:8300"'}
     assert leaders.choose_follower(new_run(Scripted(responses))) == NODES[1]
     assert leaders.choose_follower(new_run(Scripted(responses), target=NODES[2])) == NODES[2]
 
 
 def test_nodes_that_a_quorum_needs_are_refused() -> None:
-    two = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
+    two_managers = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
     with pytest.raises(UsageError, match="2 Consul servers lose their quorum"):
-        leaders.require_others(ClusterView(two, Scripted()), two[0])
+        leaders.require_others(ClusterView(two_managers, Scripted()), two_managers[0])
     with pytest.raises(UsageError, match="has only one"):
-        leaders.require_others(ClusterView(two[:1], Scripted()), two[0])
-    worker = [two[0], Node("n2", "10.0.0.2", "worker", "client")]
-    leaders.require_others(ClusterView(worker, Scripted()), worker[1])
+        leaders.require_others(ClusterView(two_managers[:1], Scripted()), two_managers[0])
+    manager_and_worker = [two_managers[0], Node("n2", "10.0.0.2", "worker", "client")]
+    leaders.require_others(ClusterView(manager_and_worker, Scripted()), manager_and_worker[1])
 
 
 @pytest.mark.parametrize(

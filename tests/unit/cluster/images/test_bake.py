@@ -22,20 +22,22 @@ from provision.cluster.shape import Shape
 from provision.machines.store import ClusterStore
 from provision.resources import resource
 
-INSTALLING = {
+INSTALL_TASK_FILES = {
     "docker": ("install", "supported"),
     "consul": ("source", "release", "file", "distribution", "supported"),
 }
 
 
-@pytest.mark.parametrize("role", INSTALLING)
-def test_every_setting_that_installing_tasks_read_chooses_the_image(role: str) -> None:
+@pytest.mark.parametrize("role", INSTALL_TASK_FILES)
+def test_every_setting_that_installation_tasks_read_affects_the_image(role: str) -> None:
     folder = resource("playbooks", "roles", role)
-    tasks = "".join((folder / "tasks" / f"{name}.yml").read_text() for name in INSTALLING[role])
+    tasks = "".join(
+        (folder / "tasks" / f"{name}.yml").read_text() for name in INSTALL_TASK_FILES[role]
+    )
     settings = yaml.safe_load((folder / "defaults" / "main.yml").read_text())
-    used = settings.keys() & set(re.findall(r"\w+", tasks))
-    assert f"{role}_source" in used
-    assert used <= {*SOFTWARE_VARIABLES, "docker_start"}  # `bake` always sets it to false
+    used_settings = settings.keys() & set(re.findall(r"\w+", tasks))
+    assert f"{role}_source" in used_settings
+    assert used_settings <= {*SOFTWARE_VARIABLES, "docker_start"}  # `bake` always sets it to false
 
 
 def test_variables_that_are_only_configuration_do_not_enter_an_image() -> None:
@@ -55,11 +57,11 @@ def test_variables_that_are_only_configuration_do_not_enter_an_image() -> None:
 def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    baked: list[tuple[str, dict[str, Any]]] = []
+    bake_calls: list[tuple[str, dict[str, Any]]] = []
 
     def bake(release: str, software: dict[str, Any], **options: Any) -> Baked:
-        baked.append((release, software))
-        return Baked(f"image-{len(baked)}", is_new=True)
+        bake_calls.append((release, software))
+        return Baked(f"image-{len(bake_calls)}", is_new=True)
 
     monkeypatch.setattr(baking, "bake", bake)
     driver: Any = SimpleNamespace(name="docker")
@@ -75,7 +77,7 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     specs = cluster.shape.specs("c")
     machines = with_baked_images(cluster, specs, {}, progress=lambda machine, line: None)
     assert [spec.image for spec in machines] == ["image-1", "image-2", "image-3", "image-1"]
-    assert baked == [
+    assert bake_calls == [
         ("bookworm", {"consul_version": "1.8.7"}),
         ("trixie", {"consul_version": "1.8.7"}),
         ("bookworm", {"consul_version": "1.8.7", "docker_python_sdk": True}),

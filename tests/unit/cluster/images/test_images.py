@@ -72,9 +72,9 @@ def test_an_image_has_the_given_files_and_settings(tree: Tree, tmp_path: Path) -
     assert files.getmember("srv/www/link").linkname == "index.html"
     assert {entry.uid for entry in files} == {0}
     with tarfile.open(archive) as outer:
-        held = outer.extractfile(f"{identity.removeprefix('sha256:')}.json")
-        assert held is not None
-        config = json.load(held)["config"]
+        config_file = outer.extractfile(f"{identity.removeprefix('sha256:')}.json")
+        assert config_file is not None
+        config = json.load(config_file)["config"]
     assert config["Entrypoint"] == ["/x"]
     assert config["ExposedPorts"] == {"53/udp": {}}
     assert config["Env"][0].startswith("PATH=")

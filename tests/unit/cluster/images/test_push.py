@@ -1,4 +1,4 @@
-"""Copies of images to nodes, with simulated Engines."""
+"""Pushing images to nodes, with simulated Engines."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ LOADED = b'{"stream": "Loaded image: web:1\\n"}'
 
 
 def described(archive: Path, identity: str, **changes: Any) -> dict[str, Any]:
-    """Return the description of an archive's image by an Engine.
+    """Return an archive's image as an Engine would describe it.
 
     Parameters:
         identity: the image's ID, which depends on the Engine's image store.
@@ -111,15 +111,19 @@ def test_only_nodes_without_the_same_image_get_the_whole_archive(
     lab: Lab, source: ImageSource
 ) -> None:
     assert source.path is not None
-    has = lab.node("has", has=lab.image)
-    changed = described(source.path, "sha256:1", User="7")
-    lacks, other = lab.node("lacks"), lab.node("other", has=changed)
+    with_image = lab.node("has", has=lab.image)
+    changed_image = described(source.path, "sha256:1", User="7")
+    without_image, with_other_image = lab.node("lacks"), lab.node("other", has=changed_image)
     results = push_to_all(lab, source)
     assert {name: result.outcome for name, result in results.items()} == {
         "has": "already present", "lacks": "loaded", "other": "loaded",
     }  # fmt: skip
     archive = source.path.read_bytes()
-    assert (loaded_archives(has), loaded_archives(lacks), loaded_archives(other)) == (
+    assert (
+        loaded_archives(with_image),
+        loaded_archives(without_image),
+        loaded_archives(with_other_image),
+    ) == (
         [],
         [archive],
         [archive],
@@ -160,7 +164,7 @@ def test_an_engine_that_loads_another_image_is_an_error(lab: Lab, source: ImageS
 
 @pytest.fixture
 def cluster(lab: Lab) -> Any:
-    """A cluster with two managers and a worker. Only the second manager has the image."""
+    """Return a cluster of two managers and a worker. Only the second manager has the image."""
     lab.node("m1")
     holder = lab.node("m2", has=lab.image)
     holder.answers["GET", "/images/get"] = (200, b"an archive")
@@ -174,7 +178,7 @@ def cluster(lab: Lab) -> Any:
 
 @pytest.fixture
 def local(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeEngine]:
-    """The Engine of this machine, which has one image."""
+    """Simulate this machine's Engine, which has one image."""
     fake = FakeEngine(tmp_path / "e.sock")
     fake.answers["GET", "/images/json"] = (200, [{"RepoTags": ["other:1"]}])
     monkeypatch.setenv("DOCKER_HOST", fake.host)
@@ -212,11 +216,11 @@ def test_images_of_workers_are_not_sent_to_other_nodes(
     [
         ([], [], ["web:1"]),
         (["node.role == worker"], [], ["web:1"]),
-        (["node.hostname == m2"], [], []),  # it never runs elsewhere
+        (["node.hostname == m2"], [], []),  # the service only runs on m2
         (["node.id==abc"], [], []),
         (["node.hostname != m2"], [], ["web:1"]),
         (["node.id!=abc"], [], ["web:1"]),
-        ([], ["web@sha256:1"], []),  # nodes can pull it
+        ([], ["web@sha256:1"], []),  # nodes can pull the image
     ],
 )
 def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(

@@ -83,7 +83,7 @@ def test_structured_engine_options_have_the_format_of_daemon_json() -> None:
     }
 
 
-def test_templates() -> None:
+def test_templates_render_fields_and_refuse_unsupported_syntax() -> None:
     value = {"Name": "a", "Driver": {"IP": "1.2.3.4", "None": None}, "Up": True}
     assert (
         render(r"{{.Name}}\t{{ .Driver.IP }} {{.Up}}{{.Driver.None}}", value) == "a\t1.2.3.4 true"
@@ -133,16 +133,16 @@ def test_installed_shells_accept_the_commands(shell: str, tmp_path: Path) -> Non
     value = """/a b/it's \\ $HOME "q" `id` %x%"""
     lines = shell_env.set_lines(shell, {"DOCKER_HOST": value})
     lines += ["printenv DOCKER_HOST", *shell_env.unset_lines(shell), "printenv DOCKER_HOST"]
-    completed = subprocess.run(
+    process = subprocess.run(
         [shell, "-c", "\n".join([*lines, "true"])],
         capture_output=True,
         text=True,
         env={"PATH": os.environ["PATH"], "HOME": str(tmp_path)},
     )
-    assert (completed.stdout, completed.stderr, completed.returncode) == (value + "\n", "", 0)
+    assert (process.stdout, process.stderr, process.returncode) == (value + "\n", "", 0)
 
 
-def test_servers_of_an_inventory(tmp_path: Path) -> None:
+def test_servers_are_read_from_an_inventory(tmp_path: Path) -> None:
     file = tmp_path / "hosts.ini"
     file.write_text("web-1 ansible_host=10.0.0.1 ansible_user=ops\ndb-1 ansible_port=2222\n")
     web, database = servers.read_servers([str(file)])
@@ -173,8 +173,8 @@ def test_named_machines_come_after_counted_ones_and_share_roles() -> None:
     specs = shape.specs("lab")
     assert [spec.name for spec in specs] == ["b", "a"]
     assert [shape.node(spec, "x").swarm for spec in specs] == ["manager", "worker"]
-    larger = Shape.declare({"named": (Named("c", FIRST_NAMED_INDEX, "static"),)}, shape)
-    assert [(entry.name, entry.index - FIRST_NAMED_INDEX) for entry in larger.named] == [
+    larger_shape = Shape.declare({"named": (Named("c", FIRST_NAMED_INDEX, "static"),)}, shape)
+    assert [(entry.name, entry.index - FIRST_NAMED_INDEX) for entry in larger_shape.named] == [
         ("b", 0),
         ("a", 1),
         ("c", 2),

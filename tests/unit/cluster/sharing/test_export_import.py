@@ -148,7 +148,7 @@ def test_an_import_never_overwrites_another_cluster(
     for take_over in (False, True):
         with pytest.raises(UsageError, match="another cluster 'lab', created in this workspace"):
             import_cluster(tmp_path / "there", exported(cluster), PASSPHRASE, take_over=take_over)
-    # Nor one that was imported.
+    # An imported cluster is not overwritten either.
     import_cluster(tmp_path / "third", exported(cluster), PASSPHRASE)
     with pytest.raises(UsageError, match="another cluster 'lab', imported from"):
         import_cluster(tmp_path / "third", exported(other), PASSPHRASE)
@@ -168,14 +168,16 @@ def test_a_cluster_cannot_be_imported_into_its_home_workspace(
 def test_a_newer_export_replaces_an_older_one(cluster: Cluster, tmp_path: Path) -> None:
     import_cluster(tmp_path / "there", exported(cluster), PASSPHRASE)
     with Cluster.open_for_change(cluster.store.root, "lab") as home:
-        moved = dataclasses.replace(home.endpoints["web-1"], address="192.0.2.10")
-        home.endpoints["web-1"] = moved
+        moved_endpoint = dataclasses.replace(home.endpoints["web-1"], address="192.0.2.10")
+        home.endpoints["web-1"] = moved_endpoint
         home.save()
     result = import_cluster(tmp_path / "there", exported(cluster), PASSPHRASE)
     assert result.cluster.endpoints["web-1"].address == "192.0.2.10"
 
 
-def test_taking_over_brings_everything(cluster: Cluster, tmp_path: Path) -> None:
+def test_taking_over_imports_the_identity_driver_and_grants(
+    cluster: Cluster, tmp_path: Path
+) -> None:
     Grants(cluster.store).add("ci")
     docker_tls.ensure(cluster)
     own_key = tmp_path / "own"
@@ -214,7 +216,7 @@ def test_taking_over_brings_everything(cluster: Cluster, tmp_path: Path) -> None
         ({"state": "{}"}, "the export is not valid"),
     ],
 )
-def test_an_export_that_holds_something_else_is_refused(
+def test_an_export_with_unexpected_content_is_refused(
     cluster: Cluster, tmp_path: Path, change: dict[str, object], message: str
 ) -> None:
     document = json.loads(sealed.unseal(exported(cluster), PASSPHRASE))
@@ -235,7 +237,7 @@ def test_an_export_that_holds_something_else_is_refused(
         {"port": "22\n"},
     ],
 )
-def test_an_endpoint_cannot_write_into_sshs_files(cluster: Cluster, change: object) -> None:
+def test_an_endpoint_cannot_inject_ssh_configuration(cluster: Cluster, change: object) -> None:
     document = json.loads(sealed.unseal(exported(cluster), PASSPHRASE))
     state = json.loads(document["state"])
     state["machines"]["lab-node-1"]["endpoint"].update(change)

@@ -71,7 +71,7 @@ def test_there_are_enough_authorities_for_all_people(cluster: Cluster) -> None:
     assert all((folder / "ca.pem").read_text() in accepted(cluster) for folder in folders)
 
 
-def test_a_certificate_stays_until_it_expires_soon(
+def test_a_certificate_is_only_renewed_when_it_is_about_to_expire(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     grants = Grants(cluster.store)

@@ -28,7 +28,7 @@ def test_equal_exports_have_different_texts(text: str) -> None:
     assert "secret" not in text
 
 
-def test_other_line_ends_do_not_damage_an_export(text: str) -> None:
+def test_crlf_line_endings_do_not_damage_an_export(text: str) -> None:
     assert sealed.unseal("\r\n" + text.replace("\n", "\r\n") + "\r\n", PASSPHRASE) == PLAIN
 
 
@@ -41,7 +41,7 @@ def test_a_changed_body_is_noticed(text: str, line: int) -> None:
         sealed.unseal("\n".join(lines), PASSPHRASE)
 
 
-def test_a_cut_off_file_is_noticed(text: str) -> None:
+def test_a_truncated_file_is_noticed(text: str) -> None:
     lines = text.splitlines()
     for remaining in (lines[:1], lines[:2], lines[:-1]):
         with pytest.raises(DataError, match="damaged or incomplete"):

@@ -131,42 +131,42 @@ def test_incomplete_backups_are_refused_with_the_reason(
 
 
 def test_damage_at_any_place_is_noticed() -> None:
-    whole = packed(files())
-    for broken in (b"", b"text", whole[: len(whole) // 2], whole[:-4]):
+    archive = packed(files())
+    for damaged_archive in (b"", b"text", archive[: len(archive) // 2], archive[:-4]):
         with pytest.raises(MachineError, match="damaged"):
-            describe(broken)
+            describe(damaged_archive)
 
 
 def test_a_manager_cannot_plant_other_files_in_a_backup() -> None:
     link = tarfile.TarInfo("swarm/worker")
     link.type, link.linkname = tarfile.SYMTYPE, "/etc"
-    for planted in (
+    for member in (
         link,
         tarfile.TarInfo("swarm/../../etc/passwd"),
         tarfile.TarInfo("/etc/passwd"),
     ):
-        raw = io.BytesIO()
-        with tarfile.open(fileobj=raw, mode="w:gz") as tar:
-            tar.addfile(planted)
+        buffer = io.BytesIO()
+        with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
+            tar.addfile(member)
         with pytest.raises(MachineError, match="does not belong to the swarm's state"):
-            pack(io.BytesIO(raw.getvalue()), ABOUT, io.BytesIO())
+            pack(io.BytesIO(buffer.getvalue()), ABOUT, io.BytesIO())
         with pytest.raises(MachineError, match="does not belong to the swarm's state"):
-            describe(raw.getvalue())
+            describe(buffer.getvalue())
 
 
 def test_an_archive_without_origin_is_refused() -> None:
-    raw = io.BytesIO()
-    with tarfile.open(fileobj=raw, mode="w:gz") as tar:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
         tar.addfile(tarfile.TarInfo("swarm/state.json"))
     with pytest.raises(MachineError, match="`provision swarm backup` did not create this file"):
-        describe(raw.getvalue())
+        describe(buffer.getvalue())
 
 
 def test_an_encrypted_backup_needs_its_password(tmp_path: Path) -> None:
-    whole = packed(files())
+    archive = packed(files())
     file = tmp_path / "backup"
-    file.write_text(Vault({"default": "right"}).encrypt(whole))
-    assert read_backup(file, Vault({"default": "right"})) == whole
+    file.write_text(Vault({"default": "right"}).encrypt(archive))
+    assert read_backup(file, Vault({"default": "right"})) == archive
     with pytest.raises(DataError, match="no vault password was given"):
         read_backup(file)
     with pytest.raises(DataError, match="no vault password decrypts"):

@@ -1,4 +1,4 @@
-"""Operations on the swarm, with simulated answers of managers."""
+"""Operations on the swarm, with simulated responses from the managers."""
 
 from __future__ import annotations
 
@@ -128,26 +128,30 @@ def test_a_drain_waits_until_replicas_run_on_other_nodes() -> None:
         task("3", "web", "c", "failed"),
         task("6", "removed", "c", "running"),
     ]
-    moving = _services(view(n1={"/tasks": before, **services}), NODES[0], "c")
-    assert moving == {"web": 2, "agent": 0}
-    on_node = "/tasks?filters=%7B%22node%22"
+    moving_services = _services(view(n1={"/tasks": before, **services}), NODES[0], "c")
+    assert moving_services == {"web": 2, "agent": 0}
+    node_tasks_path = "/tasks?filters=%7B%22node%22"
     after = [
         task("1", "web", "c", "shutdown"),
         task("4", "web", "a", "running"),
         task("5", "web", "", "pending", "no suitable node"),
     ]
-    waiting = view(n1={on_node: [before[0]], "/tasks": after, **services})
-    assert _pending_moves(waiting, NODES[0], "c", moving) == [
+    view_while_moving = view(n1={node_tasks_path: [before[0]], "/tasks": after, **services})
+    assert _pending_moves(view_while_moving, NODES[0], "c", moving_services) == [
         "1 task still on the node",
         "1 of 2 replicas of web run elsewhere (no suitable node)",
     ]
-    moved = view(
-        n1={on_node: [], "/tasks": [*after[:2], task("5", "web", "b", "running")], **services}
+    view_after_move = view(
+        n1={
+            node_tasks_path: [],
+            "/tasks": [*after[:2], task("5", "web", "b", "running")],
+            **services,
+        }
     )
-    assert _pending_moves(moved, NODES[0], "c", moving) == []
+    assert _pending_moves(view_after_move, NODES[0], "c", moving_services) == []
 
 
-def test_shortened_tokens_cannot_be_used() -> None:
+def test_a_masked_token_shows_only_its_beginning_and_end() -> None:
     token = "SWMTKN-1-" + "d" * 50 + "-" + "s" * 21 + "tail"
     assert mask(token) == "SWMTKN-1-ddddddddddd…tail"
 
@@ -169,7 +173,9 @@ def test_the_inventory_has_availability_labels_and_autolock() -> None:
     assert inventory["hosts"]["n1"]["swarm_node_labels"] == {"zone": "b"}
 
 
-def part(identity: str, state: str = "active", *, manager: bool = True) -> dict[str, Any]:
+def member_responses(
+    identity: str, state: str = "active", *, manager: bool = True
+) -> dict[str, Any]:
     """Return the responses of a member's own Engine."""
     responses = info(state, manager)
     responses["/info"]["Swarm"]["NodeID"] = identity
@@ -178,26 +184,26 @@ def part(identity: str, state: str = "active", *, manager: bool = True) -> dict[
 
 
 def test_unlocking_waits_until_the_leader_reports_all_nodes_as_ready() -> None:
-    """A new leader lists all nodes as unknown at first, also workers that were never locked."""
-    silent = row("c", "n3") | {"Status": {"State": "unknown"}}
-    rows = [row("a", "n1", Leader=True, Reachability="reachable"), row("b", "n2"), silent]
-    manager = part("a") | {"/nodes": rows}
-    worker = part("c", manager=False)
-    nodes = view(n1=manager, n2=part("b", "pending"), n3=worker)
+    """A new leader lists all nodes as unknown at first, even workers that were never locked."""
+    silent_worker = row("c", "n3") | {"Status": {"State": "unknown"}}
+    rows = [row("a", "n1", Leader=True, Reachability="reachable"), row("b", "n2"), silent_worker]
+    manager = member_responses("a") | {"/nodes": rows}
+    worker = member_responses("c", manager=False)
+    nodes = view(n1=manager, n2=member_responses("b", "pending"), n3=worker)
     assert list(map(str, _missing_nodes(nodes, NODES))) == ["n2 is in the swarm state 'pending'"]
-    nodes = view(n1=manager, n2=part("b"), n3=worker)
+    nodes = view(n1=manager, n2=member_responses("b"), n3=worker)
     assert [finding.node for finding in _missing_nodes(nodes, NODES[:2])] == ["n3"]
-    silent["Status"]["State"] = "down"  # The leader knows the state now. Only managers matter.
+    silent_worker["Status"]["State"] = "down"  # The leader now knows the worker's state.
     assert list(_missing_nodes(nodes, NODES[:2])) == []
 
 
 def test_unlocking_waits_until_the_leader_can_reach_the_manager() -> None:
-    """The manager itself reports that it is active some seconds earlier."""
+    """The manager reports itself as active a few seconds before the leader can reach it."""
     unlocked = row("b", "n2", Reachability="unreachable")
     lost_node_with_the_same_name = row("x", "n2") | {"Status": {"State": "down"}}
     leader = row("a", "n1", Leader=True, Reachability="reachable")
     rows = [leader, unlocked, lost_node_with_the_same_name]
-    nodes = view(n1=part("a") | {"/nodes": rows}, n2=part("b"))
+    nodes = view(n1=member_responses("a") | {"/nodes": rows}, n2=member_responses("b"))
     assert list(map(str, _missing_nodes(nodes, NODES[:2]))) == ["n2 is unreachable as a manager"]
     unlocked["ManagerStatus"]["Reachability"] = "reachable"
     assert list(_missing_nodes(nodes, NODES[:2])) == []
@@ -207,7 +213,7 @@ def test_unlocking_waits_until_the_leader_can_reach_the_manager() -> None:
     ("answer", "problems"),
     [
         (response(""), []),
-        # The Engine refuses a wrong key at once. With the right one, it waits for a quorum.
+        # The Engine refuses a wrong key at once. With the right key, it waits for a quorum.
         (HttpResponse(0, error=TIMED_OUT), []),
         (response({"message": "swarm is not locked"}, 409), []),  # Somebody else has unlocked it.
         (
@@ -233,7 +239,13 @@ class Keys(FakeNodes):
     """Two managers and a worker. Some of the managers have encrypted private keys."""
 
     def __init__(self, *encrypted: str) -> None:
-        super().__init__(engines(n1=part("a"), n2=part("b"), n3=part("c", manager=False)))
+        super().__init__(
+            engines(
+                n1=member_responses("a"),
+                n2=member_responses("b"),
+                n3=member_responses("c", manager=False),
+            )
+        )
         self._encrypted = encrypted
 
     def run(self, node: str, command: str, stdin: str = "") -> Answer:
@@ -262,12 +274,12 @@ def save_key_of_manager(secrets: dict[str, str], key: str | None, other: str) ->
     """
     store = SimpleNamespace(read_secrets=secrets.copy, write_secrets=secrets_written.append)
     secrets_written.clear()
-    work = SimpleNamespace(
+    operation = SimpleNamespace(
         view=view(n1=info("active", manager=True), n2=info(other, manager=True)),
         module=lambda node, name, args: {"swarm_unlock_key": key},
         cluster=SimpleNamespace(store=store),
     )
-    assert save_key(cast(Operation, work)) == key
+    assert save_key(cast(Operation, operation)) == key
     return secrets_written[0]
 
 
@@ -289,13 +301,13 @@ def test_earlier_keys_are_kept_while_a_manager_may_be_locked_with_one() -> None:
 
 
 def test_text_that_is_not_a_key_is_not_saved() -> None:
-    """The secrets belong to the inventory, which evaluates templates."""
+    """The secrets are part of the inventory, which evaluates templates."""
     with pytest.raises(MachineError, match="sent text that is not an unlock key"):
         save_key_of_manager({}, "{{ lookup('pipe', 'id') }}", "active")
     assert secrets_written == []
 
 
-SIMULATED = """installed: docker.io containerd runc
+APT_SIMULATION = """installed: docker.io containerd runc
 Reading package lists...
 The following packages will be upgraded:
   docker.io runc
@@ -306,8 +318,8 @@ Conf runc (1.1.5+ds1-1+deb12u1 Debian:12.12/oldstable [amd64])
 """
 
 
-def test_the_simulation_of_apt_is_parsed() -> None:
-    runc, docker, tini = upgrade.parse_changes(SIMULATED)
+def test_the_output_of_an_apt_simulation_is_parsed() -> None:
+    runc, docker, tini = upgrade.parse_changes(APT_SIMULATION)
     assert docker == PackageChange(
         "docker.io", "20.10.5+dfsg1-1+deb11u4", "20.10.24+dfsg1-1+deb12u1"
     )

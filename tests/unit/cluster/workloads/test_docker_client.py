@@ -18,9 +18,9 @@ NODE = "lab-node-1"
 
 @pytest.fixture
 def cluster(tmp_path: Path) -> Cluster:
-    created = static_cluster(tmp_path, {NODE: Endpoint("192.0.2.1", "admin", cluster_address="")})
-    docker_tls.ensure(created)
-    return created
+    cluster = static_cluster(tmp_path, {NODE: Endpoint("192.0.2.1", "admin", cluster_address="")})
+    docker_tls.ensure(cluster)
+    return cluster
 
 
 def install(folder: Path, name: str, script: str) -> None:

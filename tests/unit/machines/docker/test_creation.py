@@ -1,4 +1,4 @@
-"""Create a container while the Engine still processes the request of a command that was killed."""
+"""Create a container while the Engine is still processing a request from a killed command."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ ENGINE: Any = None
 
 
 class FakeCreation:
-    """Create a container on an Engine that refuses until `clear` was called."""
+    """Create a container on an Engine that refuses until `_clear` is called."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, error: str) -> None:
         self.error, self.cleared = error, 0
@@ -68,7 +68,7 @@ def test_other_errors_are_not_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     assert creation.cleared == 0
 
 
-def test_a_name_in_use_does_not_prove_that_privileges_do_not_work(
+def test_a_name_conflict_does_not_count_as_a_failure_of_privileged_mode(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def start(engine: Any, plan: NodePlan, *, privileged: bool) -> Any:

@@ -51,7 +51,7 @@ def test_the_name_depends_on_everything_that_affects_the_content(recipe: Path) -
     assert all(name.startswith("provision-node:") for name in names)
 
 
-def test_mmdebstrap_command_with_spaces_in_paths(recipe: Path) -> None:
+def test_the_mmdebstrap_command_quotes_paths_with_spaces(recipe: Path) -> None:
     command = mmdebstrap_command("bookworm", recipe, MIRROR)
     assert command[-3:] == ["bookworm", "-", *MIRROR.lines]
     assert "--keyring=/k/debian.gpg" in command
@@ -69,10 +69,10 @@ def test_scripts_are_posix_shell(recipe: Path, script: str) -> None:
 def test_the_image_name_depends_on_the_registry(
     recipe: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    default = image_name("bookworm", recipe, MIRROR)
+    default_name = image_name("bookworm", recipe, MIRROR)
     monkeypatch.setenv("PROVISION_REGISTRY", "registry.example/hub/")
     assert base_image("bookworm") == "registry.example/hub/debian:bookworm"
-    assert image_name("bookworm", recipe, MIRROR) != default
+    assert image_name("bookworm", recipe, MIRROR) != default_name
 
 
 def test_a_decompressed_package_has_the_same_content(recipe: Path, tmp_path: Path) -> None:
@@ -80,19 +80,19 @@ def test_a_decompressed_package_has_the_same_content(recipe: Path, tmp_path: Pat
     (source / "DEBIAN").mkdir(parents=True)
     (source / "DEBIAN" / "control").write_text("Package: sample\nVersion: 1\nArchitecture: all\n")
     (source / "data").write_bytes(os.urandom(300_000))
-    in_mirror = tmp_path / "sample.deb"
-    subprocess.run(["dpkg-deb", "--nocheck", "--build", source, in_mirror], check=True)
-    compressed = in_mirror.read_bytes()
-    downloaded = tmp_path / "new root/var/cache/apt/archives/sample.deb"
-    downloaded.parent.mkdir(parents=True)
-    downloaded.write_bytes(compressed)
+    mirror_package = tmp_path / "sample.deb"
+    subprocess.run(["dpkg-deb", "--nocheck", "--build", source, mirror_package], check=True)
+    original_bytes = mirror_package.read_bytes()
+    downloaded_package = tmp_path / "new root/var/cache/apt/archives/sample.deb"
+    downloaded_package.parent.mkdir(parents=True)
+    downloaded_package.write_bytes(original_bytes)
 
-    paths = f"{downloaded}\n{in_mirror}\n"
+    paths = f"{downloaded_package}\n{mirror_package}\n"
     subprocess.run(["sh", recipe / "decompress-packages"], input=paths, text=True, check=True)
 
-    assert in_mirror.read_bytes() == compressed
-    assert list(downloaded.parent.iterdir()) == [downloaded]
+    assert mirror_package.read_bytes() == original_bytes
+    assert list(downloaded_package.parent.iterdir()) == [downloaded_package]
     for option in ("--ctrl-tarfile", "--fsys-tarfile"):
-        archive = subprocess.check_output(["dpkg-deb", option, in_mirror])
-        assert archive in downloaded.read_bytes()
-        assert subprocess.check_output(["dpkg-deb", option, downloaded]) == archive
+        archive = subprocess.check_output(["dpkg-deb", option, mirror_package])
+        assert archive in downloaded_package.read_bytes()
+        assert subprocess.check_output(["dpkg-deb", option, downloaded_package]) == archive

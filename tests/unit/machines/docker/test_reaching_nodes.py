@@ -28,7 +28,9 @@ ENDPOINTS = [
 
 
 @pytest.mark.parametrize(("endpoint", "address"), ENDPOINTS)
-def test_address_of_a_machines_port(endpoint: Endpoint, address: tuple[str, int]) -> None:
+def test_an_endpoint_returns_the_reachable_address_of_a_port(
+    endpoint: Endpoint, address: tuple[str, int]
+) -> None:
     assert endpoint.at(2376) == address
     assert endpoint.engine_url == f"tcp://{address[0]}:{address[1]}"
 
@@ -36,8 +38,8 @@ def test_address_of_a_machines_port(endpoint: Endpoint, address: tuple[str, int]
 def test_published_ports_are_in_the_state_file() -> None:
     endpoint = Endpoint("127.0.0.1", "root", 20_001, published={22: 20_001, 2376: 20_002})
     record = MachineRecord(MachineSpec("n1", 1), endpoint)
-    loaded = state.load(state.dump(ClusterState("lab", "docker", machines={"n1": record})))
-    assert loaded.machines["n1"].endpoint == endpoint
+    loaded_state = state.load(state.dump(ClusterState("lab", "docker", machines={"n1": record})))
+    assert loaded_state.machines["n1"].endpoint == endpoint
 
 
 def test_a_recreated_machine_has_the_same_ports() -> None:
@@ -65,11 +67,11 @@ ERRORS = [
 def test_a_port_that_cannot_be_published_is_replaced(
     monkeypatch: pytest.MonkeyPatch, error: str
 ) -> None:
-    tried: list[publishing.Bindings] = []
+    attempts: list[publishing.Bindings] = []
 
     def start(engine: Any, plan: Any, bindings: publishing.Bindings, *, privileged: bool) -> str:
-        tried.append(bindings)
-        if len(tried) < 3:
+        attempts.append(bindings)
+        if len(attempts) < 3:
             raise MachineError(error)
         return "started"
 
@@ -79,14 +81,14 @@ def test_a_port_that_cannot_be_published_is_replaced(
     )
     engine: Any = None
     assert node.start_new(engine, plan, lambda machine, line: None) == "started"
-    addresses = [bindings["22/tcp"][0] for bindings in tried]
+    addresses = [bindings["22/tcp"][0] for bindings in attempts]
     assert addresses == ["192.0.2.1", "0.0.0.0", "192.0.2.1"]
-    assert tried[0]["22/tcp"][1] == tried[1]["22/tcp"][1] != tried[2]["22/tcp"][1]
+    assert attempts[0]["22/tcp"][1] == attempts[1]["22/tcp"][1] != attempts[2]["22/tcp"][1]
 
 
 @pytest.fixture
 def contexts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Path:
-    """Create a configuration of the docker command with the context `colima`."""
+    """Create a Docker CLI configuration with the context `colima`."""
     for name in ("DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_MACHINE_NAME"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
@@ -137,7 +139,9 @@ def test_the_context_of_a_node_is_ignored(monkeypatch: pytest.MonkeyPatch, conte
         ("ssh://me@192.0.2.1", "192.0.2.1"),
     ],
 )
-def test_address_of_published_ports(monkeypatch: pytest.MonkeyPatch, url: str, host: str) -> None:
+def test_ports_are_published_at_the_engines_host(
+    monkeypatch: pytest.MonkeyPatch, url: str, host: str
+) -> None:
     monkeypatch.setenv("DOCKER_HOST", url)
     assert Engine().host == host
 

@@ -25,7 +25,7 @@ def specs(count: int, **resources: float) -> list[MachineSpec]:
     return [MachineSpec(f"n-{i}", i, **resources) for i in range(1, count + 1)]  # type: ignore[arg-type]
 
 
-def test_enough_resources() -> None:
+def test_a_shape_within_the_engines_resources_is_accepted() -> None:
     check_shape(INFO, specs(4, memory=1024, cpus=2))
     check_shape(INFO, [])
 
@@ -88,7 +88,7 @@ def test_clusters_with_the_same_name_have_different_owners() -> None:
         require_owner("volume", "v", {CLUSTER: "lab"}, lab("/home", "1"))
 
 
-def test_parse_boot() -> None:
+def test_the_boot_state_failed_units_and_host_keys_are_parsed() -> None:
     text = (
         "state degraded\n"
         "failed docker.service loaded failed failed Docker Application Container Engine\n"

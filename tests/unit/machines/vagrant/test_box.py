@@ -19,20 +19,20 @@ from tests.unit.machines.fake_vagrant import Fakes
 MIRROR = Mirror(("deb http://mirror.example/debian bookworm main",), Path("/keys/debian.gpg"))
 
 
-def test_boot_sectors(tmp_path: Path) -> None:
+def test_the_boot_sectors_contain_the_boot_loader_and_one_partition(tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     sectors = 1 << 20
     with disk.open("wb") as file:
         file.truncate(sectors * files.SECTOR)
     files.write_boot_sectors(disk, b"\xeb" * 512, b"core" * 300, sectors)
     with disk.open("rb") as file:
-        first = file.read(512)
+        first_sector = file.read(512)
         assert file.read(1200) == b"core" * 300
-    assert first[:440] == b"\xeb" * 440
-    assert first[510:] == b"\x55\xaa"
-    status, _, kind, _, start, length = struct.unpack("<B3sB3sII", first[446:462])
+    assert first_sector[:440] == b"\xeb" * 440
+    assert first_sector[510:] == b"\x55\xaa"
+    status, _, kind, _, start, length = struct.unpack("<B3sB3sII", first_sector[446:462])
     assert (status, kind, start, start + length) == (0x80, 0x83, 2048, sectors)
-    assert first[462:510] == bytes(48), "one partition only"
+    assert first_sector[462:510] == bytes(48), "one partition only"
 
 
 def test_a_boot_loader_that_is_too_large_is_refused(tmp_path: Path) -> None:
@@ -57,7 +57,7 @@ def test_a_box_depends_only_on_its_content(tmp_path: Path) -> None:
         assert tar.getnames() == ["Vagrantfile", "metadata.json"]
 
 
-def test_installed_versions() -> None:
+def test_installed_versions_are_read_from_the_dpkg_status() -> None:
     status = "Package: a\nVersion: 1:2-3\nDescription: x\n more: y\n\nPackage: b\nStatus: none\n"
     assert files.installed_versions(status) == {"a": "1:2-3"}
 

@@ -1,4 +1,4 @@
-"""The vagrant driver, with fake commands of Vagrant and libvirt."""
+"""The vagrant driver, with fake Vagrant and libvirt commands."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def fakes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fakes:
 
 @pytest.fixture
 def sshd(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
-    """Start a server at 127.0.0.1 that sends the greeting of SSH, and yield its port."""
+    """Start a server at 127.0.0.1 that sends an SSH greeting, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def greet() -> None:
@@ -82,11 +82,11 @@ def quiet(_machine: str, _line: str) -> None:
 
 
 def virsh_calls(fakes: Fakes) -> list[list[str]]:
-    """Return the calls of virsh, without the one that checks whether libvirt answers."""
+    """Return the virsh calls, except the one that checks whether libvirt answers."""
     return [call[3:] for call in fakes.calls("virsh") if call[0] == "-q"]
 
 
-def prepared(cluster: ClusterSpec, *names: str) -> VagrantDriver:
+def prepared_driver(cluster: ClusterSpec, *names: str) -> VagrantDriver:
     driver = VagrantDriver({"provider": "libvirt", "virtualization": "qemu"})
     specs = [MachineSpec(name, index, 1, 512) for index, name in enumerate(names, 1)]
     driver.prepare(cluster, specs, quiet)
@@ -95,7 +95,7 @@ def prepared(cluster: ClusterSpec, *names: str) -> VagrantDriver:
 
 @pytest.mark.usefixtures("fakes")
 def test_the_shape_contains_the_vagrantfiles_settings(cluster: ClusterSpec) -> None:
-    driver = prepared(cluster, "lab-node-1", "lab-node-2")
+    driver = prepared_driver(cluster, "lab-node-1", "lab-node-2")
     folder = cluster.directory / "vagrant"
     shape = json.loads((folder / "shape.json").read_text())
     assert (folder / "Vagrantfile").read_text().startswith("# -*- mode: ruby -*-")
@@ -112,8 +112,8 @@ def test_the_shape_contains_the_vagrantfiles_settings(cluster: ClusterSpec) -> N
 
 @pytest.mark.usefixtures("fakes")
 def test_preparing_again_keeps_the_subnet_and_adds_machines(cluster: ClusterSpec) -> None:
-    before = prepared(cluster, "lab-node-1").subnet(cluster)
-    assert prepared(cluster, "lab-node-1", "lab-node-2").subnet(cluster) == before
+    before = prepared_driver(cluster, "lab-node-1").subnet(cluster)
+    assert prepared_driver(cluster, "lab-node-1", "lab-node-2").subnet(cluster) == before
     shape = json.loads((cluster.directory / "vagrant" / "shape.json").read_text())
     assert [machine["index"] for machine in shape["machines"]] == [1, 2]
 
@@ -123,7 +123,7 @@ def test_create_pins_the_machines_host_keys(cluster: ClusterSpec, fakes: Fakes, 
         "vagrant ssh-config",
         f"Host lab-node-1\n  HostName 127.0.0.1\n  User vagrant\n  Port {sshd}\n",
     )
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     lines: list[str] = []
     endpoint = driver.create(
         cluster, MachineSpec("lab-node-1", 1, 1, 512), lambda _, line: lines.append(line)
@@ -139,7 +139,7 @@ def test_create_pins_the_machines_host_keys(cluster: ClusterSpec, fakes: Fakes, 
 def test_a_running_machine_is_not_changed(cluster: ClusterSpec, fakes: Fakes, sshd: int) -> None:
     fakes.answer("vagrant ssh-config", f"Host x\n  HostName 127.0.0.1\n  Port {sshd}\n")
     fakes.answer("vagrant status", status(lab_node_1="running"))
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     ShapeFolder(cluster).pin("lab-node-1", [KEY])
     driver.create(cluster, MachineSpec("lab-node-1", 1, 1, 512), quiet)
     assert not [call for call in fakes.calls("vagrant") if call[0] == "up"]
@@ -150,7 +150,7 @@ def test_a_stopped_machine_keeps_its_host_keys(
 ) -> None:
     fakes.answer("vagrant ssh-config", f"Host x\n  HostName 127.0.0.1\n  Port {sshd}\n")
     fakes.answer("vagrant status", status(lab_node_1="shutoff"))
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     ShapeFolder(cluster).pin("lab-node-1", [KEY])
     assert driver.start(cluster, "lab-node-1").host_keys == (KEY,)
     assert ["up", "lab-node-1", "--provider=libvirt"] in fakes.calls("vagrant")
@@ -158,7 +158,7 @@ def test_a_stopped_machine_keeps_its_host_keys(
 
 def test_a_machine_without_host_keys_is_incomplete(cluster: ClusterSpec, fakes: Fakes) -> None:
     fakes.answer("vagrant up", "==> lab-node-1: Starting domain.\n")
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     with pytest.raises(MachineError, match="did not report its host keys"):
         driver.create(cluster, MachineSpec("lab-node-1", 1, 1, 512), quiet)
     fakes.answer("vagrant status", status(lab_node_1="running"))
@@ -174,7 +174,7 @@ def test_an_incomplete_machine_is_created_again(
     fakes.answer("vagrant status", status(lab_node_1="running"))
     fakes.answer("vagrant destroy")
     lines: list[str] = []
-    prepared(cluster, "lab-node-1").create(
+    prepared_driver(cluster, "lab-node-1").create(
         cluster, MachineSpec("lab-node-1", 1, 1, 512), lambda _, line: lines.append(line)
     )
     changes = [call for call in fakes.calls("vagrant") if call[0] in ("destroy", "up")]
@@ -186,25 +186,27 @@ def test_an_incomplete_machine_is_created_again(
 def test_an_incomplete_machine_is_not_started(cluster: ClusterSpec, fakes: Fakes) -> None:
     fakes.answer("vagrant status", status(lab_node_1="shutoff"))
     with pytest.raises(MachineError, match="is incomplete") as caught:
-        prepared(cluster, "lab-node-1").start(cluster, "lab-node-1")
+        prepared_driver(cluster, "lab-node-1").start(cluster, "lab-node-1")
     assert "provision up" in (caught.value.hint or "")
 
 
-def test_vagrant_of_a_killed_run_is_waited_for(cluster: ClusterSpec, fakes: Fakes) -> None:
+def test_destroy_waits_for_the_vagrant_process_of_a_killed_run(
+    cluster: ClusterSpec, fakes: Fakes
+) -> None:
     """Vagrant inherits the machine's lock. Here, a child process holds the lock instead."""
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     fakes.answer("vagrant destroy")
     with ShapeFolder(cluster).lock("lab-node-1").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         child = subprocess.Popen(["/bin/sleep", "60"], pass_fds=(lock.fileno(),))
-    destroying = threading.Thread(target=driver.destroy, args=(cluster, "lab-node-1"))
-    destroying.start()
-    destroying.join(0.5)
-    assert destroying.is_alive()
+    destroy_thread = threading.Thread(target=driver.destroy, args=(cluster, "lab-node-1"))
+    destroy_thread.start()
+    destroy_thread.join(0.5)
+    assert destroy_thread.is_alive()
     assert not [call for call in fakes.calls("vagrant") if call[0] == "destroy"]
     child.kill()
     child.wait()
-    destroying.join()
+    destroy_thread.join()
     assert [call for call in fakes.calls("vagrant") if call[0] == "destroy"]
 
 
@@ -216,7 +218,7 @@ list(Command(folder, dict(os.environ), 60, folder / "log").up(stream_output=True
 """
 
 
-def test_vagrant_of_a_killed_run_finishes(tmp_path: Path, fakes: Fakes) -> None:
+def test_the_vagrant_process_of_a_killed_run_finishes(tmp_path: Path, fakes: Fakes) -> None:
     fakes.answer("vagrant up", "==> lab-node-1: created\n" * 9999, sleep=1)
     run = subprocess.Popen([sys.executable, "-c", _RUN, str(tmp_path)])
     wait_for(lambda: fakes.calls("vagrant"))
@@ -235,21 +237,23 @@ def wait_for(condition: Callable[[], object]) -> None:
 
 @pytest.mark.usefixtures("fakes")
 def test_the_boot_timeout_of_an_existing_cluster_can_change(cluster: ClusterSpec) -> None:
-    prepared(cluster, "lab-node-1")
+    prepared_driver(cluster, "lab-node-1")
     driver = VagrantDriver({"provider": "libvirt", "boot-timeout": "1800"})
     driver.prepare(cluster, [MachineSpec("lab-node-1", 1, 1, 512)], quiet)
     shape = json.loads((cluster.directory / "vagrant" / "shape.json").read_text())
     assert shape["boot_timeout"] == 1800
 
 
-def test_errors_of_vagrant_have_a_hint_and_the_console(cluster: ClusterSpec, fakes: Fakes) -> None:
+def test_vagrant_errors_include_a_hint_and_the_console_output(
+    cluster: ClusterSpec, fakes: Fakes
+) -> None:
     fakes.answer(
         "vagrant up",
         "==> lab-node-1: Box 'x' could not be found.\n",
         "\x1b[31mThe box 'x' could not be found or\ncould not be accessed.\x1b[0m\n",
         1,
     )
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     ShapeFolder(cluster).console("lab-node-1").write_text("[ 0.1] Kernel panic\r\n")
     with pytest.raises(MachineError, match=r"The box 'x' could not be found or could") as caught:
         driver.create(cluster, MachineSpec("lab-node-1", 1, 1, 512), quiet)
@@ -273,13 +277,13 @@ def test_vagrant_is_stopped_after_the_timeout(
 def test_a_name_that_the_hypervisor_uses_is_refused(cluster: ClusterSpec, fakes: Fakes) -> None:
     fakes.answer("virsh -q -c qemu:///system domstate lab-node-1", "running\n")
     with pytest.raises(UsageError, match="a machine or disk lab-node-1"):
-        prepared(cluster, "lab-node-1")
+        prepared_driver(cluster, "lab-node-1")
 
 
 def test_destroy_removes_machines_that_vagrant_no_longer_knows(
     cluster: ClusterSpec, fakes: Fakes
 ) -> None:
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     virsh = "virsh -q -c qemu:///system"
     fakes.answer("vagrant destroy")
     fakes.answer(f"{virsh} desc lab-node-1", mark(cluster) + "\n")
@@ -298,7 +302,7 @@ def test_destroy_removes_machines_that_vagrant_no_longer_knows(
 
 
 def test_a_machine_of_another_program_is_not_removed(cluster: ClusterSpec, fakes: Fakes) -> None:
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     fakes.answer("vagrant destroy")
     fakes.answer("virsh -q -c qemu:///system desc lab-node-1", "created by another program\n")
     driver.destroy(cluster, "lab-node-1")
@@ -308,7 +312,7 @@ def test_a_machine_of_another_program_is_not_removed(cluster: ClusterSpec, fakes
 def test_networks_and_files_are_removed_with_the_last_machine(
     cluster: ClusterSpec, fakes: Fakes
 ) -> None:
-    driver = prepared(cluster, "lab-node-1")
+    driver = prepared_driver(cluster, "lab-node-1")
     virsh = "virsh -q -c qemu:///system"
     driver.cleanup(cluster)
     assert (cluster.directory / "vagrant").exists(), "a machine still exists"
@@ -318,8 +322,8 @@ def test_networks_and_files_are_removed_with_the_last_machine(
         fakes.answer(f"{virsh} {word}")
     driver.destroy(cluster, "lab-node-1")
     driver.cleanup(cluster)
-    undefined = [call[1] for call in virsh_calls(fakes) if call[0] == "net-undefine"]
-    assert undefined == ["provision-lab", "provision-lab-nat"]
+    undefined_networks = [call[1] for call in virsh_calls(fakes) if call[0] == "net-undefine"]
+    assert undefined_networks == ["provision-lab", "provision-lab-nat"]
     assert not (cluster.directory / "vagrant").exists()
 
 
@@ -352,6 +356,6 @@ def test_virtualbox_without_its_kernel_module_does_not_work(fakes: Fakes) -> Non
         ({"kernel": "/nowhere/vmlinuz"}, "the file /nowhere/vmlinuz"),
     ],
 )
-def test_invalid_options(options: dict[str, str], message: str) -> None:
+def test_invalid_options_are_refused(options: dict[str, str], message: str) -> None:
     with pytest.raises(UsageError, match=message):
         VagrantDriver(options)

@@ -28,7 +28,7 @@ IPAddress:       192.168.57.1
 
 @pytest.fixture
 def manage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fakes:
-    """Create a fake VBoxManage. These functions were never tested with a real VirtualBox."""
+    """Create a fake VBoxManage. The provider was never tested with a real VirtualBox."""
     fakes = Fakes(tmp_path)
     fakes.install("VBoxManage")
     fakes.answer("VBoxManage")
@@ -72,8 +72,8 @@ def test_only_the_clusters_host_only_network_is_removed(manage: Fakes, tmp_path:
     assert interfaces == {"vboxnet0": "192.168.56.1", "vboxnet1": "192.168.57.1"}
     vagrant_provider.remove_networks("virtualbox", cluster(tmp_path), ["vboxnet0"], "192.168.56.1")
     vagrant_provider.remove_networks("virtualbox", cluster(tmp_path), ["vboxnet0"], "192.168.57.1")
-    removed = [call for call in manage.calls("VBoxManage") if call[0] == "hostonlyif"]
-    assert removed == [["hostonlyif", "remove", "vboxnet1"]]
+    removal_calls = [call for call in manage.calls("VBoxManage") if call[0] == "hostonlyif"]
+    assert removal_calls == [["hostonlyif", "remove", "vboxnet1"]]
 
 
 @pytest.mark.parametrize(
@@ -95,8 +95,8 @@ def test_kvm_needs_the_cpus_support(tmp_path: Path, flags: str, device: bool, wo
 def test_virtualbox_uses_an_unused_subnet_in_its_range(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    used = {ipaddress.IPv4Network("192.168.56.0/24"): "vboxnet0"}
-    monkeypatch.setattr("provision.machines.subnets.host_routes", lambda: used)
+    used_networks = {ipaddress.IPv4Network("192.168.56.0/24"): "vboxnet0"}
+    monkeypatch.setattr("provision.machines.subnets.host_routes", lambda: used_networks)
     nodes, _ = vagrant_shape.pick_subnets(cluster(tmp_path), "virtualbox")
     assert nodes == "192.168.57.0/24"
     with pytest.raises(UsageError, match=r"overlaps with 192\.168\.56\.0/24"):
@@ -121,7 +121,7 @@ def test_the_name_of_a_box_depends_on_its_content(tmp_path: Path) -> None:
     assert vagrant_shape.box_of("generic/debian12") == ("generic/debian12", None)
 
 
-def test_clean_line() -> None:
+def test_color_codes_and_overwritten_progress_are_removed_from_a_line() -> None:
     assert clean("\x1b[1m==> a: Progress: 1%\r==> a: Progress: 99%\x1b[0m\n") == (
         "==> a: Progress: 99%"
     )

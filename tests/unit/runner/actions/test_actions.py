@@ -36,9 +36,9 @@ def test_copy_prefers_files_of_the_role(project: Project, tmp_path: Path) -> Non
 
 
 def test_large_content_is_only_sent_if_the_node_needs_it(project: Project, tmp_path: Path) -> None:
-    big = tmp_path / "big"
-    big.write_bytes(b"x" * (MAX_INLINE_SIZE + 1))
-    tasks = f"- copy: {{src: {big}, dest: {tmp_path}/out}}"
+    large_file = tmp_path / "big"
+    large_file.write_bytes(b"x" * (MAX_INLINE_SIZE + 1))
+    tasks = f"- copy: {{src: {large_file}, dest: {tmp_path}/out}}"
     first = project.tasks(tasks, hosts="a")
     assert [len(request.blob) for _, _, request in first.sessions.requests] == [
         0,
@@ -46,7 +46,7 @@ def test_large_content_is_only_sent_if_the_node_needs_it(project: Project, tmp_p
     ]
     second = project.tasks(tasks, hosts="a")
     assert [len(request.blob) for _, _, request in second.sessions.requests] == [0]
-    assert (tmp_path / "out").read_bytes() == big.read_bytes()
+    assert (tmp_path / "out").read_bytes() == large_file.read_bytes()
 
 
 def test_copy_accepts_text_and_mappings_as_content(project: Project, tmp_path: Path) -> None:
@@ -80,12 +80,12 @@ def test_copy_copies_folders_with_and_without_their_name(project: Project, tmp_p
 
 
 def test_small_files_of_a_folder_are_sent_together(project: Project, tmp_path: Path) -> None:
-    big = "b" * (MAX_INLINE_SIZE + 1)
-    for name, content in {"a": "1", "b": "", "c": big, "d/e": "5", "d/f": "6"}.items():
+    large_content = "b" * (MAX_INLINE_SIZE + 1)
+    for name, content in {"a": "1", "b": "", "c": large_content, "d/e": "5", "d/f": "6"}.items():
         project.write(f"files/tree/{name}", content)
     copy = f"- copy: {{src: tree/, dest: {tmp_path}/out/, mode: preserve}}"
 
-    def changed(**options: Any) -> list[str]:
+    def changed_files(**options: Any) -> list[str]:
         run = project.tasks(copy, hosts="a", diff=True, **options)
         (result,) = run.results("a")
         assert not result.get("failed"), result
@@ -93,20 +93,20 @@ def test_small_files_of_a_folder_are_sent_together(project: Project, tmp_path: P
         paths = {diff["after_header"].split()[0] for diff in diffs if "after_header" in diff}
         return sorted(Path(path).name for path in paths)
 
-    assert changed(check=True) == ["a", "b", "c", "e", "f"]
+    assert changed_files(check=True) == ["a", "b", "c", "e", "f"]
     assert not (tmp_path / "out").exists()
-    assert changed()
-    assert (tmp_path / "out/c").read_text() == big
+    assert changed_files()
+    assert (tmp_path / "out/c").read_text() == large_content
     assert [(tmp_path / "out" / name).read_text() for name in ("a", "b", "d/e", "d/f")] == (
         ["1", "", "5", "6"]
     )
-    assert changed() == []
+    assert changed_files() == []
     (tmp_path / "out/d/e").write_text("other")
-    assert changed() == ["e"]
+    assert changed_files() == ["e"]
     assert (tmp_path / "out/d/e").read_text() == "5"
 
 
-def test_copy_names_the_file_of_a_folder_that_cannot_be_written(
+def test_copying_a_folder_names_the_file_that_cannot_be_written(
     project: Project, tmp_path: Path
 ) -> None:
     for name in ("a", "b", "c", "d/e", "f"):
@@ -153,10 +153,10 @@ def test_template_supports_check_mode_and_diff(project: Project, tmp_path: Path)
         "end {{ template_path | basename }}\n",
     )
     tasks = f"- template: {{src: t.j2, dest: {tmp_path}/out}}"
-    looked = project.tasks(tasks, hosts="a", check=True, diff=True)
-    assert looked.recap["a"].changed == 1
+    dry_run = project.tasks(tasks, hosts="a", check=True, diff=True)
+    assert dry_run.recap["a"].changed == 1
     assert not (tmp_path / "out").exists()
-    assert "a\nb\n" in str(looked.results("a")[0]["diff"]["after"])
+    assert "a\nb\n" in str(dry_run.results("a")[0]["diff"]["after"])
     project.tasks(tasks, hosts="a")
     assert (tmp_path / "out").read_text() == "a\nb\nend t.j2\n"
     assert project.tasks(tasks, hosts="a").recap["a"].changed == 0
@@ -342,8 +342,8 @@ def test_the_argument_specification_of_a_role_is_checked(project: Project) -> No
     )
     text = "- hosts: a\n  gather_facts: false\n  roles:\n    - {{role: r, vars: {{{}}}}}\n"
     assert project.play(text.format("size: 3")).messages("a") == ["ran"]
-    broken = project.play(text.format("size: big"))
-    assert broken.exit_code == 2 and "size" in broken.results("a")[0]["msg"]
+    failed_run = project.play(text.format("size: big"))
+    assert failed_run.exit_code == 2 and "size" in failed_run.results("a")[0]["msg"]
     assert project.play(text.format("other: 1")).exit_code == 2
 
 

@@ -1,4 +1,4 @@
-"""The action docker_stack reads compose files on the node and deploys them."""
+"""The docker_stack action reads compose files on the node and deploys them."""
 
 from __future__ import annotations
 
@@ -55,10 +55,10 @@ def test_a_stack_is_deployed(project: Project, engine: Any, tmp_path: Path) -> N
     (tmp_path / "pw.txt").write_text("open sesame")
     run = deploy(project, engine, f"{tmp_path}/stack.yml")
     assert run.exit_code == 0
-    sent = {path: body for method, _, path, _, body in engine.requests if method == "POST"}
-    assert list(sent) == ["/networks/create", "/secrets/create", "/services/create"]
-    assert base64.b64decode(sent["/secrets/create"]["Data"]) == b"open sesame"
-    task = sent["/services/create"]["TaskTemplate"]
+    bodies = {path: body for method, _, path, _, body in engine.requests if method == "POST"}
+    assert list(bodies) == ["/networks/create", "/secrets/create", "/services/create"]
+    assert base64.b64decode(bodies["/secrets/create"]["Data"]) == b"open sesame"
+    task = bodies["/services/create"]["TaskTemplate"]
     assert task["ContainerSpec"]["Image"] == "i:7"
     assert task["ContainerSpec"]["Secrets"][0]["SecretID"] == "sec1"
     assert task["Networks"] == [{"Target": "net1", "Aliases": ["web"]}]

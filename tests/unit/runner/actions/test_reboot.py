@@ -1,4 +1,4 @@
-"""The action reboot opens a new session, and reports its progress."""
+"""The reboot action opens a new session and reports its progress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.unit.runner.harness import Project
 from tests.unit.runner.local_sessions import LocalSessions
 
 
-class Rebooting(LocalSessions):
+class RebootingSessions(LocalSessions):
     """Sessions that break when the host restarts."""
 
     def __init__(self) -> None:
@@ -24,8 +24,8 @@ class Rebooting(LocalSessions):
         assert request.module != "shell" or request.on_output is None
         if "systemctl reboot" in command:
             self.boots += 1
-            ended, self._open = self._open, {}
-            for session in ended.values():
+            old_sessions, self._open = self._open, {}
+            for session in old_sessions.values():
                 session.call = session.submit = self.fail_request  # type: ignore[method-assign]
             return {"changed": True, "rc": 0, "stdout": ""}
         if "boot_id" in command:
@@ -37,7 +37,9 @@ class Rebooting(LocalSessions):
 
 
 def test_reboot_uses_a_new_session_and_reports_its_progress(project: Project) -> None:
-    run = project.tasks("- reboot:\n- command: echo back\n", hosts="a", sessions=Rebooting())
+    run = project.tasks(
+        "- reboot:\n- command: echo back\n", hosts="a", sessions=RebootingSessions()
+    )
     assert run.exit_code == 0
     assert [result["changed"] for result in run.results("a")] == [True, True]
     assert "waiting up to 600 s for the host to restart\n" in [

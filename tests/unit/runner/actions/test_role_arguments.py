@@ -17,8 +17,8 @@ def test_all_errors_are_reported() -> None:
         "d": {"choices": ["x", "y"]},
         "e": {"type": "dict", "options": {"f": {"required": True}, "g": {"choices": [1]}}},
     }
-    given = {"a": "one", "c": [1, "two"], "d": "z", "e": {"g": 2, "h": 3}}
-    assert find_errors(options, given) == [
+    arguments = {"a": "one", "c": [1, "two"], "d": "z", "e": {"g": 2, "h": 3}}
+    assert find_errors(options, arguments) == [
         "missing required arguments: b",
         "argument 'a' is of type str and we were unable to convert to int: 'one' is not a number",
         "each item of 'c' must be of type int: 'two' is not a number",
@@ -48,8 +48,8 @@ def test_all_errors_are_reported() -> None:
 def test_rules_for_combinations_are_checked(
     rule: dict[str, Any], given: dict[str, Any], says: str
 ) -> None:
-    inner = {name: {"type": "raw"} for name in "pqr"}
-    options: dict[str, dict[str, Any]] = {"it": {"type": "dict", "options": inner, **rule}}
+    suboptions = {name: {"type": "raw"} for name in "pqr"}
+    options: dict[str, dict[str, Any]] = {"it": {"type": "dict", "options": suboptions, **rule}}
     (problem,) = find_errors(options, {"it": given})
     assert says in problem
     assert problem.endswith("found in it")

@@ -54,7 +54,9 @@ def opened(tmp_path: Path, playbook: str, count: int, **options: Any) -> list[st
     ):
         for _ in range(count):
             assert pool.opened.acquire(timeout=10)
-    return sorted(where + (f" as {become.user}" if become else "") for where, become in pool.logins)
+    return sorted(
+        address + (f" as {become.user}" if become else "") for address, become in pool.logins
+    )
 
 
 def test_hosts_of_the_first_play_are_connected(tmp_path: Path) -> None:
@@ -87,7 +89,9 @@ def test_at_most_forks_hosts_are_connected(tmp_path: Path) -> None:
         "just text",
     ],
 )
-def test_nothing_is_opened_if_the_hosts_need_templates(tmp_path: Path, play: str) -> None:
+def test_nothing_is_opened_if_the_first_connections_cannot_be_predicted(
+    tmp_path: Path, play: str
+) -> None:
     assert opened(tmp_path, f"[{play}]", 0) == []
 
 

@@ -1,4 +1,4 @@
-"""Large files of the controller are in memory only once for all hosts."""
+"""The controller keeps one copy of a large file in memory for all hosts."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.unit.runner.harness import Project
 from tests.unit.runner.local_sessions import LocalSessions
 
 
-class Reading:
+class CountingReader:
     """Counts how often files are read."""
 
     def __init__(self) -> None:
@@ -31,8 +31,8 @@ class Reading:
 
 
 @pytest.fixture
-def reading(monkeypatch: pytest.MonkeyPatch) -> Reading:
-    counter = Reading()
+def reading(monkeypatch: pytest.MonkeyPatch) -> CountingReader:
+    counter = CountingReader()
     monkeypatch.setattr(contents, "read", counter)
     return counter
 
@@ -44,7 +44,7 @@ def large(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_large_file_in_use_is_read_once(large: Path, reading: Reading) -> None:
+def test_a_large_file_in_use_is_read_once(large: Path, reading: CountingReader) -> None:
     cache = Contents(None)
     first = cache.get(large, True, None)
     assert cache.get(large, True, None) is first
@@ -62,7 +62,7 @@ def test_a_changed_file_is_read_again(large: Path) -> None:
     assert first.data == bytes(MIN_SHARED_SIZE)
 
 
-def test_unused_contents_are_released(large: Path, reading: Reading) -> None:
+def test_unused_contents_are_released(large: Path, reading: CountingReader) -> None:
     cache = Contents(None)
     for _ in range(2):
         cache.get(large, True, None)
@@ -79,18 +79,18 @@ def test_hosts_share_the_content_in_memory(
 ) -> None:
     monkeypatch.setattr(contents, "MIN_SHARED_SIZE", 1)
     (tmp_path / "large").write_bytes(b"x" * (MAX_INLINE_SIZE + 1))
-    both_asked = threading.Barrier(2)
+    barrier = threading.Barrier(2)
 
     def wait(target: Target, request: Request) -> None:
         if not request.blob:
-            both_asked.wait(10)
+            barrier.wait(10)
 
     sessions = LocalSessions(hook=wait)
     tasks = f"- copy: {{src: {tmp_path}/large, dest: '{tmp_path}/{{{{ inventory_hostname }}}}'}}"
     project.tasks(tasks, hosts="h1:h2", sessions=sessions, inventory="h1\nh2\n")
-    sent = [request.blob for _, _, request in sessions.requests if request.blob]
-    assert len(sent) == 2
-    assert sent[0] is sent[1]
+    blobs = [request.blob for _, _, request in sessions.requests if request.blob]
+    assert len(blobs) == 2
+    assert blobs[0] is blobs[1]
     for host in ("h1", "h2"):
         assert (tmp_path / host).read_bytes() == b"x" * (MAX_INLINE_SIZE + 1)
 
@@ -98,9 +98,9 @@ def test_hosts_share_the_content_in_memory(
 def test_the_controller_adds_a_missing_md5(project: Project, tmp_path: Path) -> None:
     content = b"x" * (MAX_INLINE_SIZE + 1)
     (tmp_path / "large").write_bytes(content)
-    given: list[dict[str, Any]] = [{"need_content": True}, {"changed": True}]
-    sessions = LocalSessions(hook=lambda target, request: given.pop(0))
+    replies: list[dict[str, Any]] = [{"need_content": True}, {"changed": True}]
+    sessions = LocalSessions(hook=lambda target, request: replies.pop(0))
     tasks = f"- copy: {{src: {tmp_path}/large, dest: {tmp_path}/out}}"
     run = project.tasks(tasks, hosts="a", sessions=sessions)
-    (finished,) = run.results("a")
-    assert finished["md5sum"] == hashlib.md5(content).hexdigest()
+    (result,) = run.results("a")
+    assert result["md5sum"] == hashlib.md5(content).hexdigest()

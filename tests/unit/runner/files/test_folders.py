@@ -10,7 +10,7 @@ from provision.runner.files.contents import MAX_INLINE_SIZE, Content
 from provision.runner.files.folders import BATCH_SIZE, Batches, Part, Tree
 
 
-class Reading:
+class CountingReader:
     """Counts how often files are read."""
 
     def __init__(self) -> None:
@@ -62,43 +62,43 @@ def batch(folder: Path, number: int = 1) -> tuple[Part, ...]:
 
 
 def test_files_are_read_once_for_all_hosts(folder: Path) -> None:
-    batches, reading = Batches(), Reading()
+    batches, reader = Batches(), CountingReader()
     for _ in range(3):
-        files = batches.get(batch(folder), True, reading)
+        files = batches.get(batch(folder), True, reader)
         assert [content.data for content in files] == [b"1", b"2"]
-    assert reading.times == 2
+    assert reader.times == 2
 
 
 def test_changed_files_are_read_again_for_the_next_host(folder: Path) -> None:
     """With the free strategy, a task of another host can change the files in the meantime."""
-    batches, reading = Batches(), Reading()
-    batches.get(batch(folder), True, reading)
+    batches, reader = Batches(), CountingReader()
+    batches.get(batch(folder), True, reader)
     (folder / "new").write_text("9")
     (folder / "new").rename(folder / "a")
-    files = batches.get(batch(folder), True, reading)
+    files = batches.get(batch(folder), True, reader)
     assert [content.data for content in files] == [b"9", b"2"]
 
 
 def test_decrypted_and_encrypted_contents_are_cached_separately(folder: Path) -> None:
-    batches, reading = Batches(), Reading()
+    batches, reader = Batches(), CountingReader()
     for decrypt in (True, False):
-        batches.get(batch(folder), decrypt, reading)
-    assert reading.times == 4
+        batches.get(batch(folder), decrypt, reader)
+    assert reader.times == 4
 
 
 def test_the_next_host_retries_unreadable_files(folder: Path) -> None:
     def fail(part: Part) -> Content:
-        raise OSError(part.path)
+        raise OSError("unreadable")
 
     batches = Batches()
-    with pytest.raises(OSError, match="a"):
+    with pytest.raises(OSError, match="unreadable"):
         batches.get(batch(folder), True, fail)
-    assert len(batches.get(batch(folder), True, Reading())) == 2
+    assert len(batches.get(batch(folder), True, CountingReader())) == 2
 
 
 def test_old_batches_are_released(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("provision.runner.files.folders.MAX_BATCHES", 1)
-    batches, reading = Batches(), Reading()
+    batches, reader = Batches(), CountingReader()
     for number in (1, 3, 3, 1):
-        batches.get(batch(folder, number), True, reading)
-    assert reading.times == 2 + 1 + 2
+        batches.get(batch(folder, number), True, reader)
+    assert reader.times == 2 + 1 + 2

@@ -56,11 +56,11 @@ def test_only_imported_files_are_packed(tmp_path: Path) -> None:
     }.items():
         (utils / name).parent.mkdir(parents=True, exist_ok=True)
         (utils / name).write_text(text)
-    own = tmp_path / "module_utils"
-    own.mkdir()
-    (own / "shouting.py").write_text("mine = 1")
+    local_utils = tmp_path / "module_utils"
+    local_utils.mkdir()
+    (local_utils / "shouting.py").write_text("mine = 1")
     closure = Closure(
-        InstalledAnsible(tmp_path / "ansible", "2.19.0"), Collections((tmp_path,)), (own,)
+        InstalledAnsible(tmp_path / "ansible", "2.19.0"), Collections((tmp_path,)), (local_utils,)
     )
     closure.add_source(
         "ansible.modules.greet",
@@ -84,8 +84,8 @@ def test_a_result_is_found_in_other_output() -> None:
     assert result_of("m", _completed('noise {\n{"changed": true, "_ansible_x": 1}\n')) == {
         "changed": True
     }
-    junk = result_of("m", _completed('{"changed": false}\nleft over\n'))
-    assert junk["warnings"] == ["m also printed: left over"]
+    result_with_junk = result_of("m", _completed('{"changed": false}\nleft over\n'))
+    assert result_with_junk["warnings"] == ["m also printed: left over"]
     assert result_of("m", _completed('{"invocation": {"module_args": {}}, "rc": 1}')) == {"rc": 1}
 
 
@@ -93,14 +93,14 @@ def test_a_result_is_found_in_other_output() -> None:
     "printed", ["", "[1, 2]", "{broken", "{" * 100_000, "null", "\x0c{}\x0b7", "a\x1c{}\n", "{}{}"]
 )
 def test_a_module_without_a_result_fails(printed: str) -> None:
-    failed = result_of("m", _completed(printed, "Segmentation fault\n", 139))
-    assert failed["failed"] and failed["rc"] == 139
-    assert failed["msg"] == "m ended with status 139 and without a result: Segmentation fault"
+    result = result_of("m", _completed(printed, "Segmentation fault\n", 139))
+    assert result["failed"] and result["rc"] == 139
+    assert result["msg"] == "m ended with status 139 and without a result: Segmentation fault"
 
 
 def test_tagged_values_are_converted() -> None:
     event = {"__ansible_type": "Event", "msg": "mind the step"}
-    printed = {
+    output = {
         "warnings": [{"__ansible_type": "WarningSummary", "event": event}],
         "deprecations": [
             {
@@ -112,7 +112,7 @@ def test_tagged_values_are_converted() -> None:
         ],
         "text": {"__ansible_type": "_AnsibleTaggedStr", "value": "x", "tags": []},
     }
-    assert result_of("m", _completed(json.dumps(printed))) == {
+    assert result_of("m", _completed(json.dumps(output))) == {
         "warnings": ["mind the step"],
         "deprecations": [
             {
@@ -129,11 +129,11 @@ def test_tagged_values_are_converted() -> None:
 def test_each_kind_of_program_gets_its_argument_format() -> None:
     params = {"word": "two words", "n": 3}
     assert Executable(b"#!/bin/sh", ("/bin/sh",)).arguments(params) == "word='two words' n=3"
-    wanting = Executable(b"#!/bin/sh\n# WANT_JSON", ("/bin/sh",))
-    assert json.loads(wanting.arguments(params)) == params
+    json_program = Executable(b"#!/bin/sh\n# WANT_JSON", ("/bin/sh",))
+    assert json.loads(json_program.arguments(params)) == params
     assert json.loads(Executable(b"\x7fELF", ()).arguments(params)) == params
-    inside = Executable(b"x = '<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>'", ("/bin/sh",))
-    assert inside.with_params({"a": 1}) == b"x = '{\"a\": 1}'"
+    embedded_args_program = Executable(b"x = '<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>'", ("/bin/sh",))
+    assert embedded_args_program.with_params({"a": 1}) == b"x = '{\"a\": 1}'"
 
 
 BASIC = """
@@ -176,13 +176,13 @@ def _payload() -> Payload:
 
 
 def _call(payload: Payload, blob: bytes = b"", **params: Any) -> dict[str, Any]:
-    given = {
+    arguments = {
         "name": "ansible.modules.greet",
         "bundle": payload.name,
         "checksum": payload.checksum,
         "params": params,
     }
-    args = on_node.SPEC.validate(given, on_node=True)
+    args = on_node.SPEC.validate(arguments, on_node=True)
     return on_node.run(ModuleTask(args, blob=blob, env={"GIVEN": "here"}))
 
 
@@ -190,24 +190,24 @@ def test_a_module_is_sent_once_and_its_parameters_are_private(cache: Path) -> No
     payload = _payload()
     assert _call(payload)["need_content"]
     result = _call(payload, payload.zipped(), secret="s3cr3t")
-    printed = json.loads(result["module_stdout"])
-    assert printed["args"]["secret"] == "s3cr3t"
-    assert "s3cr3t" not in str(printed["argv"])
-    assert printed["name"] == "ansible.modules.greet" and printed["env"] == "here"
-    assert (printed["stdin"], printed["files"]) == ("", [])
-    assert not Path(printed["args"]["_ansible_tmpdir"]).exists()
-    again = _call(payload)
-    assert "need_content" not in again and again["rc"] == 0
-    [cached] = cache.iterdir()
-    assert cached.name == f"modules-{payload.name}"
-    assert stat.S_IMODE(cached.stat().st_mode) == 0o700
+    output = json.loads(result["module_stdout"])
+    assert output["args"]["secret"] == "s3cr3t"
+    assert "s3cr3t" not in str(output["argv"])
+    assert output["name"] == "ansible.modules.greet" and output["env"] == "here"
+    assert (output["stdin"], output["files"]) == ("", [])
+    assert not Path(output["args"]["_ansible_tmpdir"]).exists()
+    second_result = _call(payload)
+    assert "need_content" not in second_result and second_result["rc"] == 0
+    [cached_bundle] = cache.iterdir()
+    assert cached_bundle.name == f"modules-{payload.name}"
+    assert stat.S_IMODE(cached_bundle.stat().st_mode) == 0o700
 
 
 def test_a_crashed_module_returns_a_result(cache: Path) -> None:
     payload = _payload()
-    failed = result_of("m", _call(payload, payload.zipped(), crash=True))
-    assert failed["failed"] and failed["msg"] == "Task failed: Module failed: boom (ValueError)"
-    assert "greet.py" in failed["exception"] and "runpy" not in failed["exception"]
+    result = result_of("m", _call(payload, payload.zipped(), crash=True))
+    assert result["failed"] and result["msg"] == "Task failed: Module failed: boom (ValueError)"
+    assert "greet.py" in result["exception"] and "runpy" not in result["exception"]
 
 
 def test_a_damaged_copy_is_replaced(cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:

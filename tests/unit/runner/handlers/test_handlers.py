@@ -68,13 +68,13 @@ def test_force_handlers_runs_handlers_of_failed_hosts(project: Project) -> None:
       when: inventory_hostname == 'a'
 """
     assert project.play(play(tasks)).messages("a") == []
-    forced = project.play(play(tasks, "true"))
-    assert forced.messages("a") == ["two"]
-    assert forced.messages("b") == ["two", "post"]
-    assert forced.exit_code == 2
+    forced_run = project.play(play(tasks, "true"))
+    assert forced_run.messages("a") == ["two"]
+    assert forced_run.messages("b") == ["two", "post"]
+    assert forced_run.exit_code == 2
 
 
-def test_the_last_handler_of_a_name_runs(project: Project) -> None:
+def test_the_last_handler_with_the_notified_name_runs(project: Project) -> None:
     project.write("roles/r/handlers/main.yml", "- name: h\n  debug: {msg: of the role}\n")
     project.write("roles/r/tasks/main.yml", "- command: 'true'\n  notify: h\n")
     run = project.play("""
@@ -117,7 +117,7 @@ def test_tags_do_not_apply_to_handlers(project: Project) -> None:
     assert run.messages("a") == ["two"]
 
 
-def test_all_items_notify_if_one_changed(project: Project) -> None:
+def test_all_items_that_ran_notify_if_one_changed(project: Project) -> None:
     run = project.play("""
         - hosts: a
           gather_facts: false
@@ -149,7 +149,7 @@ def test_an_unknown_handler_can_be_a_warning(project: Project) -> None:
     assert "The requested handler 'unknown' was not found" in warning.message
 
 
-def test_a_handler_whose_name_cannot_be_rendered_is_a_warning(project: Project) -> None:
+def test_a_handler_whose_name_cannot_be_rendered_causes_a_warning(project: Project) -> None:
     run = project.play("""
         - hosts: a
           gather_facts: false

@@ -1,4 +1,4 @@
-"""Handlers that a failed run did not reach run in the next run."""
+"""If a run fails before its notified handlers, the next run executes them."""
 
 from __future__ import annotations
 
@@ -56,8 +56,8 @@ def test_pending_handlers_run_once_in_the_next_run(project: Project) -> None:
     first = fail(project)
     assert first.exit_code == 2
     assert "restarted" not in first.messages("a") and "restarted" in first.messages("b")
-    warned = first.of(Warned)[-1].message
-    assert "restart, second, topic [a]" in warned and "--no-resume-handlers" in warned
+    warning = first.of(Warned)[-1].message
+    assert "restart, second, topic [a]" in warning and "--no-resume-handlers" in warning
 
     second = run(project)
     assert second.exit_code == 0
@@ -109,21 +109,21 @@ def test_pending_handlers_of_hosts_outside_the_limit_are_kept(project: Project) 
     assert "restarted" in run(project).messages("a")
 
 
-def test_end_play_discards_notifications(project: Project) -> None:
-    ended = PLAY + "    - meta: end_host\n"
-    run(project, play=ended, extra={"change": True})
+def test_end_host_discards_notifications(project: Project) -> None:
+    play_with_end_host = PLAY + "    - meta: end_host\n"
+    run(project, play=play_with_end_host, extra={"change": True})
     assert not journal(project).exists()
-    assert run(project, play=ended).messages("a") == ["before", "working"]
+    assert run(project, play=play_with_end_host).messages("a") == ["before", "working"]
 
 
 def test_notifications_are_saved_before_the_next_task(project: Project) -> None:
     """The file is complete before the next task begins, in case the controller is killed."""
     copy = f"cp {journal(project)} {project.folder}/seen-{{{{ inventory_hostname }}}}"
-    looking = PLAY + f"    - command: {copy}\n"
-    run(project, play=looking, extra={"change": True})
+    play_with_copy = PLAY + f"    - command: {copy}\n"
+    run(project, play=play_with_copy, extra={"change": True})
     lines = (project.folder / "seen-a").read_text().splitlines()
-    noted = {entry["host"]: entry["notified"] for entry in map(json.loads, lines)}
-    assert noted["a"] == {"-2": ["restart", "second", "topic"]}
+    notifications = {entry["host"]: entry["notified"] for entry in map(json.loads, lines)}
+    assert notifications["a"] == {"-2": ["restart", "second", "topic"]}
 
 
 def test_unreadable_lines_are_skipped(tmp_path: Path) -> None:

@@ -111,20 +111,20 @@ def test_delegation_to_localhost_needs_no_ssh(project: Project) -> None:
 
 
 def test_throttle_limits_the_number_of_parallel_hosts(project: Project) -> None:
-    at_once, most, lock = 0, 0, threading.Lock()
+    active_calls, max_active_calls, lock = 0, 0, threading.Lock()
 
     def hook(target: object, request: object) -> dict[str, object]:
-        nonlocal at_once, most
+        nonlocal active_calls, max_active_calls
         with lock:
-            at_once += 1
-            most = max(most, at_once)
+            active_calls += 1
+            max_active_calls = max(max_active_calls, active_calls)
         time.sleep(0.02)
         with lock:
-            at_once -= 1
+            active_calls -= 1
         return {"changed": False}
 
     project.tasks("- ping:\n  throttle: 2", sessions=LocalSessions(hook))
-    assert most == 2
+    assert max_active_calls == 2
 
 
 def test_later_plays_can_use_add_host_and_group_by(project: Project) -> None:

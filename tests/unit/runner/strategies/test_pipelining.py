@@ -66,7 +66,7 @@ def test_tasks_wait_for_results_that_they_use(project: Project) -> None:
     assert chains(run) == [["one", "two"], ["three", "four", "five"], ["six"]]
 
 
-def test_variables_in_template_files_are_considered(project: Project) -> None:
+def test_tasks_wait_for_results_that_their_template_files_use(project: Project) -> None:
     project.write("t.j2", "{{ found.stat.path }}\n")
     run = project.tasks(
         """
@@ -94,7 +94,7 @@ def test_commands_wait_for_all_hosts(project: Project) -> None:
     assert [module for _, module in order] == ["file"] * 3 + ["command"] * 3 + ["file"] * 3
 
 
-def test_a_failure_drops_the_tasks_that_were_sent(project: Project) -> None:
+def test_a_failure_drops_later_tasks_that_were_already_sent(project: Project) -> None:
     run = project.tasks(
         """
         - file: {path: one, state: touch}
@@ -212,11 +212,11 @@ def test_an_unreachable_host_is_tried_once(project: Project) -> None:
     attempts: list[str] = []
     get = sessions.get
 
-    def noted(target: Target, become: Become | None = None) -> Any:
+    def recording_get(target: Target, become: Become | None = None) -> Any:
         attempts.append(target.name)
         return get(target, become)
 
-    sessions.get = noted  # type: ignore[method-assign]
+    sessions.get = recording_get  # type: ignore[method-assign]
     run = project.tasks(
         """
         - file: {path: one, state: touch}
@@ -231,7 +231,7 @@ def test_an_unreachable_host_is_tried_once(project: Project) -> None:
 
 
 def test_tasks_wait_for_results_in_conditions_of_variables(project: Project) -> None:
-    """The task itself does not contain these variables."""
+    """The task refers to the registered result only through another variable."""
     run = project.play(f"""
         - hosts: a
           gather_facts: false

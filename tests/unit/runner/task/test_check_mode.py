@@ -60,10 +60,10 @@ def test_a_variable_is_known_again_after_a_later_task_sets_it(project: Project) 
     assert check(project, tasks).exit_code == 2
 
 
-def test_results_of_tasks_that_when_skips_are_known(project: Project) -> None:
+def test_results_of_tasks_skipped_by_a_condition_are_known(project: Project) -> None:
     """The task would be skipped outside of check mode, too."""
-    skipped = "- command: x\n  when: false\n  register: r\n- debug: {msg: '{{ r.stdout }}'}"
-    assert check(project, skipped).exit_code == 2
+    tasks = "- command: x\n  when: false\n  register: r\n- debug: {msg: '{{ r.stdout }}'}"
+    assert check(project, tasks).exit_code == 2
 
 
 def test_check_mode_does_not_retry(project: Project) -> None:

@@ -169,8 +169,8 @@ def test_conditions_and_loops_work_as_in_ansible(project: Project, name: str) ->
     tasks, expected = CASES[name]
     run = project.tasks(tasks, hosts="a")
     messages = [message for message in run.messages("a") if not isinstance(message, dict)]
-    expected_last = messages[-len(expected) :] if expected else messages
-    assert expected_last == expected
+    last_messages = messages[-len(expected) :] if expected else messages
+    assert last_messages == expected
     assert run.exit_code == 0
 
 
@@ -213,29 +213,29 @@ def test_until_can_use_the_result_of_changed_when(project: Project) -> None:
     assert run.messages("a") == [2]
 
 
-def ahead(project: Project, tasks: str) -> list[int]:
-    """Return for each reply how many calls had been sent before it."""
+def outputs_before_each_item(project: Project, tasks: str) -> list[int]:
+    """Return, for each item, how many commands had produced output when the item finished."""
     run = project.tasks(tasks, hosts="a")
-    finished = [n for n, e in enumerate(run.events) if isinstance(e, ItemFinished)]
-    outputs = [n for n, e in enumerate(run.events) if isinstance(e, Output)]
+    finish_positions = [n for n, e in enumerate(run.events) if isinstance(e, ItemFinished)]
+    output_positions = [n for n, e in enumerate(run.events) if isinstance(e, Output)]
     assert run.exit_code == 0
-    return [sum(n < end for n in outputs) for end in finished]
+    return [sum(n < end for n in output_positions) for end in finish_positions]
 
 
 def test_calls_of_independent_items_are_sent_early(project: Project) -> None:
     loop = "- command: echo {{ item }}\n  loop: [1, 2, 3]\n"
-    assert ahead(project, loop) == [3, 3, 3]
-    assert ahead(project, loop + "  register: it\n") == [3, 3, 3]
-    assert ahead(project, loop + "  when: item != 2\n") == [2, 2, 2]
+    assert outputs_before_each_item(project, loop) == [3, 3, 3]
+    assert outputs_before_each_item(project, loop + "  register: it\n") == [3, 3, 3]
+    assert outputs_before_each_item(project, loop + "  when: item != 2\n") == [2, 2, 2]
 
 
 def test_items_that_use_earlier_results_run_one_by_one(project: Project) -> None:
     loop = "- command: echo {{ item }}\n  loop: [1, 2, 3]\n  register: it\n"
-    first = "  when: it is not defined or it.stdout | default('1') != '1'\n"
-    assert ahead(project, loop + first) == [1, 1, 1]
+    direct_condition = "  when: it is not defined or it.stdout | default('1') != '1'\n"
+    assert outputs_before_each_item(project, loop + direct_condition) == [1, 1, 1]
     stop = "{{ it is defined and it.stdout | default('1') == '1' }}"
-    hidden = f'  vars: {{stop: "{stop}"}}\n  when: not stop\n'
-    assert ahead(project, loop + hidden)[:2] == [1, 1]
+    indirect_condition = f'  vars: {{stop: "{stop}"}}\n  when: not stop\n'
+    assert outputs_before_each_item(project, loop + indirect_condition)[:2] == [1, 1]
 
 
 def test_braces_around_a_condition_cause_one_warning_for_all_hosts(project: Project) -> None:

@@ -1,4 +1,4 @@
-"""The precedence of variables is that of ansible-core 2.19."""
+"""Variables have the same precedence as in ansible-core 2.19."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from provision.runner.events import Warned
 from tests.unit.runner.harness import Project
 
-# Lowest first. Each is a way to define ``x``.
+# The ways to define ``x``, from the lowest precedence to the highest.
 ORDER = (
     "role defaults",
     "group",
@@ -176,7 +176,7 @@ def test_failed_tasks_set_no_facts(project: Project) -> None:
     assert run.messages("a") == [[False, False, [1, 2]]]
 
 
-def test_a_variable_that_hides_a_function_of_templates_causes_a_warning(project: Project) -> None:
+def test_a_variable_that_shadows_a_template_function_causes_a_warning(project: Project) -> None:
     playbook = """
 - hosts: a
   gather_facts: false
