@@ -24,36 +24,41 @@ from provision.transport.target import Target
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.journals import journals
 
-LONGEST_FIRST = (
-    "faults/",
-    "nodes/",
-    "online/",
-    "virtualbox/",
-    "monitoring/",
-    "cluster/test_ansible_playbook",
-    "consul/",
-    "drills/",
-    "swarm/",
-    "workloads/",
-    "docker_modules/",
-    "cluster/test_main_job",
-    "machine_commands/",
-    "machines/test_remote_engine",
-    "sharing/",
-    "cluster_store/",
+FILE_ORDER = (
+    "integration/faults/",
+    "integration/nodes/",
+    "integration/online/",
+    "integration/virtualbox/",
+    "integration/monitoring/",
+    "integration/cluster/test_ansible_playbook",
+    "integration/drills/",
+    "compat/test_cases",
+    "integration/consul/",
+    "integration/swarm/",
+    "integration/workloads/",
+    "compat/test_shipped_playbooks",
+    "integration/docker_modules/",
+    "integration/cluster/test_main_job",
+    "integration/machine_commands/",
+    "integration/machines/test_remote_engine",
+    "integration/sharing/",
+    "integration/ci/",
+    "integration/cluster_store/",
+    "integration/cluster/",
 )
-"""Test files that take minutes. If one of them started last, the other workers would be idle."""
+"""Test files that take minutes, and therefore start first.
+
+Drills and tests of faults mostly wait for timeouts, so the files in compat/ run at the same time.
+"""
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Sort the files so that the workers of `make integration` finish at about the same time."""
+    """Sort the files so that the CPUs stay busy, and all workers finish at about the same time."""
 
     def rank(item: pytest.Item) -> int:
         path = item.path.as_posix()
-        ranks = (
-            number for number, part in enumerate(LONGEST_FIRST) if f"/integration/{part}" in path
-        )
-        return next(ranks, len(LONGEST_FIRST) + ("/tests/compat/" not in path))
+        ranks = (number for number, part in enumerate(FILE_ORDER) if f"/tests/{part}" in path)
+        return next(ranks, len(FILE_ORDER))
 
     items.sort(key=rank)
 

@@ -94,14 +94,19 @@ def secrets_of(cluster: CommandLine) -> dict[str, str]:
 
 
 def files_on_node(
-    cluster: CommandLine, number: int, secrets: Mapping[str, str], *, user: str = "root"
+    cluster: CommandLine, number: int, since: float, secrets: Mapping[str, str], user: str = "root"
 ) -> set[tuple[str, str]]:
-    """Return each secret that a user can read on a node, with its file or ``journal``."""
+    """Return each secret that a user can read on a node, with its file or ``journal``.
+
+    Only files that changed after a time are searched, because older ones cannot contain a secret.
+    """
     search = f"""
         export LC_ALL=C
         secrets=$(cat)
-        printf "%s\\n" "$secrets" |
-            runuser -u {user} -- grep -raoF -f - --exclude-dir=proc --exclude-dir=sys /
+        mapfile -d "" files < <(
+            find / -path /proc -prune -o -path /sys -prune -o -type f -newerct @{since} -print0
+        )
+        printf "%s\\n" "$secrets" | runuser -u {user} -- grep -aoFH -f - "${{files[@]}}"
         runuser -u {user} -- journalctl --all --output=export |
             grep -aoF --with-filename --label=journal -f <(printf "%s\\n" "$secrets")
     """

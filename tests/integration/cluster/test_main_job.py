@@ -175,14 +175,14 @@ def test_secrets_are_in_no_process_and_in_no_unexpected_file(
         assert Path(path).stat().st_mode & 0o077 == 0, f"others can read {path}"
 
     for number in (1, 2, 3):
-        on_node = files_on_node(cluster, number, secrets)
+        on_node = files_on_node(cluster, number, processes.started, secrets)
         assert {path for _, path in on_node if not path.startswith(SECRET_FILES_ON_NODES)} == set()
         keys = {name for name, _ in on_node if name.startswith("private key")}
         server_key = f"servers/{cluster.node(number)}-key.pem"
         assert keys == {f"private key consul/{server_key}", f"private key tls/{server_key}"}
         # Every user can read the host name. Finding it proves that the search works.
         searched = {**secrets, "host name": cluster.node(number)}
-        readable = files_on_node(cluster, number, searched, user="nobody")
+        readable = files_on_node(cluster, number, processes.started, searched, user="nobody")
         assert {name for name, _ in readable} == {"host name"}
 
 
