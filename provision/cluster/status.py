@@ -177,7 +177,7 @@ def repair(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, s
 
 
 def _is_repairable(check: str) -> bool:
-    unrepairable_checks = (services.replicas.name, tls_checks.renewal.name)
+    unrepairable_checks = [check.name for check in (*services.CHECKS, tls_checks.renewal)]
     return check.startswith(("docker.", "consul.", "swarm.")) and check not in unrepairable_checks
 
 

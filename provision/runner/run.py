@@ -20,13 +20,14 @@ from provision.runner.events import (
 from provision.runner.handlers.pending import play_key
 from provision.runner.options import RunOptions
 from provision.runner.play.hosts import batches, hosts_of
-from provision.runner.play.keywords import ask_for_variables, render_keywords
+from provision.runner.play.keywords import render_keywords
 from provision.runner.play.state import PlayState
 from provision.runner.play.tags import find_first_task, warn_of_unknown_tags
 from provision.runner.state import RunState
 from provision.runner.strategies.base import Strategy
 from provision.runner.strategies.free import Free
 from provision.runner.strategies.linear import Linear
+from provision.runner.variables.vars_prompt import ask_for_variables
 from provision.transport.session import Sessions
 
 EXIT_OK, EXIT_FAILED, EXIT_CHANGED, EXIT_UNREACHABLE = 0, 2, 3, 4

@@ -12,7 +12,8 @@ from provision.errors import InventoryError, Location
 from provision.inventory import Host, Inventory, refresh_inventory
 from provision.inventory.variable_files import read_yaml
 from provision.playbook.catalog import Catalog
-from provision.runner.connections.resolver import LOCAL_NAMES, Connections
+from provision.runner.connections.cache import Connections
+from provision.runner.connections.resolver import LOCAL_NAMES
 from provision.runner.events import Event, Subscriber, Tally, Warned
 from provision.runner.files.contents import Contents
 from provision.runner.files.folders import Batches

@@ -1,0 +1,92 @@
+"""Cache the connection settings of hosts until a variable changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from provision.playbook.model import Settings
+from provision.runner.connections import resolver
+from provision.runner.connections.resolver import Connection
+from provision.runner.options import RunOptions
+from provision.templating import Scope, Templar, is_template
+from provision.transport.target import CommandRunner
+
+
+class Connections:
+    """Resolves the connections of tasks, and caches them.
+
+    Parameters:
+        is_implicit: Returns whether a host is missing from the inventory.
+        warn: Called once with the SSH options that have no effect.
+    """
+
+    def __init__(
+        self,
+        templar: Templar,
+        options: RunOptions,
+        is_implicit: Callable[[str], bool],
+        warn: Callable[[str], None],
+    ) -> None:
+        self._templar = templar
+        self._options = options
+        self._is_implicit = is_implicit
+        self._warn = warn
+        self._reported: set[str] = set()
+        self._cache: dict[str, tuple[tuple[tuple[Any, ...], Mapping[str, Any]], Connection]] = {}
+
+    def get(
+        self,
+        host: str,
+        settings: Settings,
+        written: Mapping[str, Any],
+        variables: Scope,
+        scope: Scope,
+    ) -> Connection:
+        """Return the connection of a task.
+
+        Parameters:
+            host: The host that runs the task.
+            written: The host's variables in ``resolver.NAMES``, not rendered.
+            variables: All variables of the host, rendered on use.
+            scope: The variables with which the task's keywords are rendered.
+
+        Raises:
+            InventoryError, PlaybookError: See ``resolver.resolve``.
+        """
+        keywords = tuple(getattr(settings, name) for name in resolver.KEYWORDS)
+        key = (keywords, written)
+        cached = self._cache.get(host)
+        if cached is not None and cached[0] == key:
+            return cached[1]
+        if is_template(keywords):
+            rendered = {
+                name: self._templar.render(value, scope)
+                for name, value in zip(resolver.KEYWORDS, keywords, strict=True)
+                if is_template(value)
+            }
+            settings = replace(settings, **rendered)
+        implicit = self._is_implicit(host)
+        connection = resolver.resolve(
+            host, variables, settings, self._options, implicit=implicit, find_plugin=_find_plugin
+        )
+        if connection.target.plugin is not None:  # a plugin also reads other variables
+            return connection
+        if connection.target.connection == "ssh":
+            self._warn_of_unused_options(variables)
+        if not is_template(keywords) and not is_template(written):
+            self._cache[host] = (key, connection)
+        return connection
+
+    def _warn_of_unused_options(self, variables: Scope) -> None:
+        unused_options = {*resolver.unused_ssh_options(variables, self._options)} - self._reported
+        if unused_options:
+            self._reported |= unused_options
+            self._warn(f"these SSH options have no effect: {', '.join(sorted(unused_options))}")
+
+
+def _find_plugin(*arguments: Any) -> CommandRunner | None:
+    from provision.runner.connections.plugin import find_plugin  # few playbooks need it
+
+    return find_plugin(*arguments)
