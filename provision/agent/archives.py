@@ -79,7 +79,7 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
     import zlib
 
     try:
-        if zipfile.is_zipfile(source):
+        if _is_zip(source):
             _rewind(source)
             with zipfile.ZipFile(source) as archive:
                 yield _zip_members(archive)
@@ -113,6 +113,13 @@ def handler(source: Source) -> str:
         head = source.read(8)
         source.seek(0)
     return next((name for magic, name in _HANDLERS if head.startswith(magic)), "TarArchive")
+
+
+def _is_zip(source: Source) -> bool:
+    """Return whether a file is a zip archive, and not a tar archive that ends with one."""
+    import zipfile
+
+    return handler(source) == "ZipArchive" and zipfile.is_zipfile(source)
 
 
 def _rewind(source: Source) -> None:
@@ -230,7 +237,7 @@ def _open_compressed(path: str, kind: str, mode: Any) -> IO[bytes]:
 def is_archive(path: str) -> bool:
     """Return whether the file is a tar or zip archive, and not only a compressed file."""
     try:
-        return zipfile.is_zipfile(path) or tarfile.is_tarfile(path)
+        return _is_zip(path) or tarfile.is_tarfile(path)
     except OSError:
         return False
 
@@ -239,7 +246,9 @@ def contents(path: str) -> List[Any]:
     """Return a description of the content of an archive or compressed file, for comparison."""
     if is_archive(path):
         with members(path, path) as entries:
-            return [(m.name, m.kind, m.mode, m.target, _digest(m)) for m in entries]
+            listing = [(m.name, m.kind, m.mode, m.target, _digest(m)) for m in entries]
+        if listing:  # any file that begins with zeros looks like an empty tar archive
+            return listing
     for kind in ("gz", "bz2", "xz"):
         try:
             with _open_compressed(path, kind, "rb") as file:

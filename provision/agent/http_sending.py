@@ -38,7 +38,7 @@ def send(task: ModuleTask, request: Request) -> Response:
             pair = f"{username}:{password or ''}".encode()
             headers["Authorization"] = "Basic " + base64.b64encode(pair).decode("ascii")
         else:
-            manager = password_manager(url, username, password or "")
+            manager = Passwords(url, username, password or "")
             handlers.append(urllib.request.HTTPBasicAuthHandler(manager))
             handlers.append(urllib.request.HTTPDigestAuthHandler(manager))
     opener = urllib.request.build_opener(*handlers)
@@ -66,15 +66,20 @@ def send(task: ModuleTask, request: Request) -> Response:
     return response
 
 
-def password_manager(url: str, username: str, password: str) -> urllib.request.HTTPPasswordMgr:
-    """Return a manager that offers the credentials only to the URL's host and port."""
-    parts = urllib.parse.urlsplit(url)
-    if parts.scheme == "https" and parts.port is None:
-        # Without a port, urllib would also offer them after a redirect to plain HTTP.
-        parts = parts._replace(netloc=f"{parts.netloc}:443")
-    manager = urllib.request.HTTPPasswordMgrWithDefaultRealm()
-    manager.add_password(None, parts.geturl(), username, password)
-    return manager
+class Passwords(urllib.request.HTTPPasswordMgrWithDefaultRealm):
+    """Offer credentials to the host and port of a URL, but not after a redirect to plain HTTP."""
+
+    def __init__(self, url: str, username: str, password: str) -> None:
+        super().__init__()
+        self.add_password(None, url, username, password)
+        self._needs_tls = urllib.parse.urlsplit(url).scheme == "https"
+
+    def find_user_password(
+        self, realm: Optional[str], authuri: str
+    ) -> Tuple[Optional[str], Optional[str]]:
+        if self._needs_tls and urllib.parse.urlsplit(authuri).scheme != "https":
+            return None, None
+        return super().find_user_password(realm, authuri)
 
 
 def tls_context(request: Request) -> ssl.SSLContext:

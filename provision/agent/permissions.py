@@ -340,7 +340,7 @@ def make_directories(task: ModuleTask, path: str) -> None:
     """Create a directory and its parents with ``directory_mode``, owner and group."""
     args = dict(task.args, mode=task.args.get("directory_mode"))
     missing = []
-    current = path.rstrip("/") or "/"
+    current = safe_path.without_trailing_slashes(path)
     while not os.path.isdir(current):
         missing.append(current)
         current = os.path.dirname(current) or "."

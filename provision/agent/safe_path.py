@@ -51,12 +51,19 @@ def pinned_name(path: str) -> Iterator[str]:
     Use it to create, replace and remove the name. A link at ``path`` itself is not followed.
     Raises the same as ``pinned``.
     """
-    folder, name = os.path.split(path.rstrip("/") or "/")
+    if not path:
+        raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), path)
+    folder, name = os.path.split(without_trailing_slashes(path))
     handle = _open(folder or ".", True)
     try:
         yield f"{_below_proc(handle)}/{name}"
     finally:
         os.close(handle)
+
+
+def without_trailing_slashes(path: str) -> str:
+    """Remove the slashes at the end of a path, except from ``/``. An empty path stays empty."""
+    return path.rstrip("/") or path[:1]
 
 
 def status(path: str) -> Optional[os.stat_result]:

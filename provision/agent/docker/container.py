@@ -276,10 +276,11 @@ class Container:
             self._call("POST", "/stop", {"t": self._args["stop_timeout"]})
 
     def _remove(self, container: Mapping[str, Any]) -> None:
-        if container["State"]["Running"] and not self._args["force_kill"]:
+        stops = container["State"]["Running"] and not self._args["force_kill"]
+        if stops:
             self._call("POST", "/stop", {"t": self._args["stop_timeout"]})
         self._record(f"Removed container {self._args['name']}")
-        if not container["HostConfig"].get("AutoRemove") or not container["State"]["Running"]:
+        if not (stops and container["HostConfig"].get("AutoRemove")):
             self._call("DELETE", "", {"force": True, "v": not self._args["keep_volumes"]})
         self._wait_removed(container["Id"])
 

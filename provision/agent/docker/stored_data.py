@@ -139,11 +139,11 @@ class _StoredData:
     def _versions(self) -> List[Dict[str, Any]]:
         filters = {"filters": {"name": [self._name + "_v"]}}
         candidates = self._engine.get(f"/{self._kind}s", filters)
-        prefix = self._name + "_v"
         versions = [
             candidate
             for candidate in candidates
-            if candidate["Spec"]["Name"].startswith(prefix) and _version_number(candidate)
+            if candidate["Spec"]["Name"].rpartition("_v")[0] == self._name
+            and _version_number(candidate)
         ]
         return sorted(versions, key=_version_number)
 

@@ -205,6 +205,10 @@ def _update_cache(task: ModuleTask) -> bool:
 def _steps(task: ModuleTask, upgrade: str, folder: str) -> List[List[str]]:
     """Return the arguments of each apt-get command that is needed."""
     args = task.args
+    if args["deb"] and args["state"] != "present":
+        raise task.fail("deb only supports state=present")
+    if args["name"] == ["*"] and args["state"] == "latest":
+        return [["upgrade", "--with-new-pkgs", *(["--auto-remove"] if args["autoremove"] else [])]]
     steps: List[List[str]] = []
     if upgrade != "no":
         steps.append(["dist-upgrade"] if upgrade == "full" else ["upgrade", "--with-new-pkgs"])

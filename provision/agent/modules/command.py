@@ -141,7 +141,7 @@ SPEC = Spec(
         *PARAMS,
         Param(
             "expand_argument_vars",
-            "Replace $NAME and ${NAME} in the words with environment variables.",
+            "Expand $NAME, ${NAME} and a leading ~ in the words.",
             type="bool",
             default=True,
         ),
@@ -169,7 +169,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail("no command given", rc=256)
     original = words
     if args["expand_argument_vars"]:
-        words = [_expand(word, dict(os.environ, **task.env)) for word in words]
+        environment = dict(os.environ, **task.env)
+        words = [os.path.expanduser(_expand(word, environment)) for word in words]
     result = run_command(task, words, None, original)
     if args["executable"]:
         result["warnings"] = ["command: 'executable' is no longer supported; use the shell module"]

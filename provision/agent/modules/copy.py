@@ -277,13 +277,16 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
     if os.path.lexists(dest) and not os.path.isdir(dest):
         raise task.fail(f"cannot copy the directory {src} over {dest}, which is not a directory")
     changed_paths: List[str] = []
-    for folder, directories, names in os.walk(src.rstrip("/") or "/"):
+    for folder, directories, names in os.walk(safe_path.without_trailing_slashes(src)):
         relative = os.path.relpath(folder, src)
         target = os.path.normpath(os.path.join(root, relative))
         if not os.path.isdir(target):
             changed_paths.append(target)
             if not task.check:
                 permissions.make_directories(task, target)
+                if task.args["directory_mode"] is None:
+                    mode = os.stat(folder).st_mode & 0o777 | 0o700  # its content follows
+                    permissions.apply(target, dict(task.args, mode=mode), False)
         # os.walk lists links to directories as directories, but does not descend into them.
         links = [name for name in directories if os.path.islink(os.path.join(folder, name))]
         for name in names + links:
@@ -295,7 +298,7 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
 
 
 def _copy_entry(task: ModuleTask, src: str, dest: str) -> bool:
-    if os.path.islink(src) and not task.args["local_follow"]:
+    if os.path.islink(src) and not (task.args["local_follow"] and os.path.isfile(src)):
         target = os.readlink(src)
         if os.path.islink(dest) and os.readlink(dest) == target:
             return False

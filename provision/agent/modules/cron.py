@@ -63,6 +63,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail("a cron_file needs user: the user that runs the job")
     if args["special_time"] and any(args[part] != "*" for part in _TIME_FIELDS):
         raise task.fail(f"special_time cannot be combined with {', '.join(_TIME_FIELDS)}")
+    args["job"] = args["job"] and args["job"].strip("\r\n")  # `job: >` ends with a newline
     if "\n" in (args["job"] or "") or "\n" in args["name"]:
         raise task.fail("a cron job and its name must not contain newlines")
     before = _read(task, path)

@@ -60,7 +60,9 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    path = args["path"].rstrip("/") or "/"
+    path = safe_path.without_trailing_slashes(args["path"])
+    if not path and args["state"] != "absent":
+        raise task.fail("path is empty")
     before = file_info.state_of(path)
     state = args["state"]
     if state is None:

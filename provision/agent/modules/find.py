@@ -9,7 +9,7 @@ import stat
 import time
 from typing import Any, Callable, Dict, Iterator, List, Optional, Pattern
 
-from provision.agent import file_info, files, modes
+from provision.agent import file_info, files, modes, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 
@@ -135,7 +135,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 def _walk(args: Dict[str, Any], skipped: Dict[str, str], examined: List[int]) -> Iterator[str]:
     """Yield the paths to examine. A folder's files precede its subfolders."""
     for search_path in args["paths"]:
-        root = search_path.rstrip("/") or "/"
+        root = safe_path.without_trailing_slashes(search_path)
         if not os.path.isdir(root):
             skipped[root] = f"'{root}' is not a directory"
             continue

@@ -139,7 +139,7 @@ def _absent(
 Options = Sequence[Tuple[str, List[Optional[str]]]]
 """Options with their required values."""
 
-_HEADER = re.compile(r"^\[(.+)\]\s*$")
+_HEADER = re.compile(r"^\[(.+?)\]\s*(?:[#;].*)?$")
 _CONTENT = re.compile(r"^[ \t]*[^#;\s]")
 
 

@@ -83,12 +83,18 @@ def _persist(task: ModuleTask) -> bool:
     keep = args["persistent"] == "present"
     options = f"options {name} {args['params']}\n" if keep and args["params"] else ""
     changed = False
-    for path, new_text in (
+    for path, own_line in (
         (f"/etc/modules-load.d/{name}.conf", f"{name}\n" if keep else ""),
         (f"/etc/modprobe.d/{name}.conf", options),
     ):
         current_text = files.read_bytes(path).decode() if os.path.exists(path) else ""
-        if current_text == new_text:
+        other_lines = [
+            line + "\n"
+            for line in current_text.splitlines()
+            if line.split() != [name] and line.split()[:2] != ["options", name]
+        ]
+        new_text = "".join(other_lines) + own_line
+        if sorted(current_text.splitlines()) == sorted(new_text.splitlines()):
             continue
         changed = True
         if task.check:

@@ -83,7 +83,9 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    dest, src = args["dest"].rstrip("/") or "/", args["src"]
+    dest, src = safe_path.without_trailing_slashes(args["dest"]), args["src"]
+    if not dest:
+        raise task.fail("dest is empty")
     result: Dict[str, Any] = {"changed": False, "dest": dest, "src": src}
     if args["creates"] is not None and os.path.lexists(args["creates"]):
         return dict(result, skipped=True, msg=f"skipped, since {args['creates']} exists")
@@ -271,7 +273,7 @@ def member_differs(member: Member, path: str, options: Options, dest: str) -> bo
         return False
     if info.st_size != member.size:
         return True
-    if abs(info.st_mtime - member.mtime) >= 2 and not _same_content(member, path):
+    if not _same_content(member, path):
         return True
     return _attributes_differ(member, path, info, options)
 

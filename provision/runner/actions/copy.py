@@ -29,11 +29,13 @@ _PARAMETERS = frozenset(param.name for param in SPEC.params)
 
 def run(context: TaskContext) -> Result:
     args = context.args
+    if not args["dest"]:
+        raise TaskFailed("dest is empty", at=context.task.at)
     if args["content"] is not None:
         return send(context, Content(args["content"].encode("utf-8", "surrogateescape")), None)
     if args["remote_src"]:
         return context.call("copy", args)
-    if args["src"] is None:
+    if not args["src"]:
         raise TaskFailed("copy needs src or content", at=context.task.at)
     name = str(args["src"])
     path = find(context.search(), "files", name, at=context.task.at, directory=None)

@@ -69,6 +69,9 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         )
         assert second
         assert "changed: " not in second[0]
+        # Check mode skips tasks, and Ansible renders some keywords of skipped tasks, too.
+        consul = str(resource("playbooks", "consul.yml"))
+        run_ansible(cluster, "ansible-playbook", "--check", consul, strategy="mitogen_linear")
         assert changes(cluster.run("bootstrap").stdout) == 0
         again = cluster.run("play", str(PLAYBOOKS[1])).stdout
         assert set(re.findall(r"changed=(\d+)", again)) == {"0"}

@@ -134,6 +134,13 @@ def test_a_container_is_connected_to_networks_and_disconnected(node, container, 
     assert not call(node, "docker_network_info", name=networks[0])["exists"]
 
 
+def test_force_kill_removes_a_container_with_auto_remove(node, container, call):
+    assert call(node, "docker_container", auto_remove=True, **container)["changed"]
+    removed = call(node, "docker_container", name=NAME, state="absent", force_kill=True)
+    assert "failed" not in removed, removed
+    assert not call(node, "docker_container_info", name=NAME)["exists"]
+
+
 def test_docker_container_explains_refusals(node, container, call):
     assert "image" in call(node, "docker_container", name=NAME)["msg"]
     missing = call(node, "docker_container", name=NAME, image="provision-none", pull="never")

@@ -126,6 +126,16 @@ def test_modprobe_reports_a_missing_module(call: Any) -> None:
     assert call("modprobe", persistent="absent", **absent)["changed"]
 
 
+def test_modprobe_keeps_other_lines_of_its_files(call: Any) -> None:
+    file = "/etc/modprobe.d/missing.conf"
+    call("shell", cmd=f"mkdir -p /etc/modprobe.d; echo blacklist other > {file}")
+    args = {"name": "missing", "state": "absent", "params": "a=1"}
+    call("modprobe", persistent="present", **args)
+    assert call("command", cmd=f"cat {file}")["stdout"] == "blacklist other\noptions missing a=1"
+    call("modprobe", persistent="absent", **args)
+    assert call("shell", cmd=f"cat {file}; rm {file}")["stdout"] == "blacklist other"
+
+
 HOME = "/home/provtest-mallory"
 SECRETS = f"{ROOT}/secrets"
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIEl2ZXJ5IHJlYWwga2V5IGZvciBhIHRlc3Qgb2Yga2V5"

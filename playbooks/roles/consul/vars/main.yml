@@ -33,6 +33,9 @@ consul_statuses: >-
 consul_running: "{{ consul_statuses | selectattr('leader') | list }}"
 consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 
+# tasks/leader.yml replaces this value. Ansible needs one even for skipped tasks that are delegated to the leader.
+consul_leader_host: "{{ inventory_hostname }}"
+
 # Tokens are derived from the seed: nothing has to be exchanged, and an interrupted run finds what it
 # created. docs/consul.md describes what each token allows. Roles monitoring and docker derive their own.
 consul_management_token: "{{ (consul_acl_seed ~ ' management') | hash('sha256') | to_uuid }}"

@@ -21,3 +21,11 @@ def test_another_template_driver_replaces_a_config(fake, monkeypatch, before, af
     args = {"name": "c", "data": "x", "rolling_versions": True, "docker_host": fake.host}
     args = docker_config.SPEC.validate({**args, "template_driver": after})
     assert docker_config.run(ModuleTask(args, True, False, b""))["changed"] == (before != after)
+
+
+def test_versions_of_a_longer_name_are_not_removed(fake, monkeypatch):
+    fake.answers["GET", "/configs"] = (200, [{"ID": "1", "Spec": {"Name": "app_vault_v3"}}])
+    monkeypatch.setattr(stored_data, "require_manager", lambda engine: None)
+    args = {"name": "app", "state": "absent", "rolling_versions": True, "docker_host": fake.host}
+    task = ModuleTask(docker_config.SPEC.validate(args), True, False, b"")
+    assert not docker_config.run(task)["changed"]

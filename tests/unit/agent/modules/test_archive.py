@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import os
 import tarfile
 import zipfile
@@ -89,3 +90,11 @@ def test_remove_keeps_excluded_files_and_the_archive(call: Any, tree: Path) -> N
 def test_remove_deletes_a_completely_archived_folder(call: Any, tree: Path) -> None:
     assert call("archive", path=str(tree), dest=f"{tree}.tgz", remove=True)["changed"]
     assert not tree.exists()
+
+
+def test_a_file_that_begins_with_zeros_is_compressed_again(call: Any, tmp_path: Path) -> None:
+    image = tmp_path / "disk.img"
+    for content in (b"old", b"new"):
+        image.write_bytes(bytes(1024) + content)
+        call("archive", path=str(image), remove=True)
+        assert gzip.decompress((tmp_path / "disk.img.gz").read_bytes()).endswith(content)

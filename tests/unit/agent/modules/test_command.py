@@ -34,6 +34,7 @@ def test_command_expands_variables_without_a_shell(
     assert (
         call("command", cmd="echo $WHO ${WHO}x $UNSET_ | cat")["stdout"] == "me mex $UNSET_ | cat"
     )
+    assert call("command", cmd="echo ~/a b~")["stdout"] == f"{Path.home()}/a b~"
     assert call("command", argv=["echo", "$WHO"], expand_argument_vars=False)["stdout"] == "$WHO"
 
 

@@ -150,3 +150,9 @@ def test_replace_refuses_text_that_the_encoding_lacks(call: Any, tmp_path: Path)
     result = call("replace", path=str(path), regexp="price", replace="€", encoding="latin-1")
     assert "cannot write the file as latin-1" in result["msg"]
     assert path.read_text() == "price"
+
+
+def test_a_cron_job_can_end_with_a_newline(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "jobs"
+    call("cron", name="greet", job="echo hi\n", user="root", cron_file=str(path))
+    assert path.read_text().endswith(" root echo hi\n")

@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.agent import modes
+from provision.agent import modes, safe_path
 from provision.agent.task import ModuleFailed
 
 
@@ -336,3 +336,28 @@ def test_a_private_file_and_its_copies_are_never_readable_by_others(
     if args.get("backup"):
         (copy,) = set(tmp_path.iterdir()) - before
         assert copy.read_text() == "secret\n" and mode_of(copy) == 0o600
+
+
+def test_an_empty_path_is_not_the_root_folder(call: Any) -> None:
+    """Templates often give empty paths. Check mode keeps a regression from harming this machine."""
+    assert not call("file", path="", state="absent", check=True)["changed"]
+    assert call("file", path="", state="directory", check=True)["msg"] == "path is empty"
+    assert call("find", paths=[""], file_type="any", check=True)["matched"] == 0
+    unpack = {"src": "/dev/null", "dest": "", "remote_src": True}
+    assert call("unarchive", check=True, **unpack)["msg"] == "dest is empty"
+    with pytest.raises(FileNotFoundError), safe_path.pinned_name(""):
+        pass
+
+
+def test_a_copy_of_a_folder_on_the_node_keeps_links_and_private_folders(
+    call: Any, tmp_path: Path
+) -> None:
+    source, copy = tmp_path / "source", tmp_path / "copy"
+    source.mkdir()
+    (source / "private").mkdir(mode=0o700)
+    (source / "current").symlink_to("private")
+    args = {"src": f"{source}/", "dest": str(copy), "remote_src": True}
+    assert call("copy", **args)["changed"]
+    assert (copy / "current").readlink() == Path("private")
+    assert mode_of(copy / "private") == 0o700
+    assert not call("copy", **args)["changed"]

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from provision.agent.http_sending import Redirects, password_manager
+from provision.agent.http_sending import Passwords, Redirects
 from provision.agent.modules import get_url
 from provision.agent.task import ModuleTask
 
@@ -147,7 +147,7 @@ def test_credentials_follow_a_redirect_only_to_the_same_host_over_tls(
     redirected = Redirects("all", ()).redirect_request(request, None, 302, "", {}, target)
     assert redirected is not None
     assert bool(redirected.headers) is is_trusted
-    _, password = password_manager("https://host/", "me", "x").find_user_password("realm", target)
+    _, password = Passwords("https://host/", "me", "x").find_user_password("realm", target)
     assert bool(password) is is_trusted
 
 

@@ -106,3 +106,10 @@ def test_a_link_is_replaced_unless_follow_is_set(call: Any, tmp_path: Path, foll
     assert link.is_symlink() == follow and link.read_text() == "x = 2\n"
     assert link.stat().st_mode & 0o777 == 0o640
     assert target.read_text() == ("x = 2\n" if follow else "x = 1\n")
+
+
+def test_a_section_header_can_have_a_comment(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "file.ini"
+    path.write_text("[a]\nx = 1\n[b] ; production\nx = 2\n")
+    call("ini_file", path=str(path), section="a", state="absent")
+    assert path.read_text() == "[b] ; production\nx = 2\n"

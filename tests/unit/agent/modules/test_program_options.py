@@ -49,3 +49,14 @@ def test_a_new_user_gets_its_selinux_user(
     monkeypatch.setattr(selinux, "ENFORCE_FILE", __file__)
     call("user", name="missing", seuser="staff_u")
     assert "-Z staff_u" in " ".join(words)
+
+
+def test_apt_upgrades_only_installed_packages_for_a_star(call: Any, words: list[str]) -> None:
+    call("apt", name="*", state="latest", check=True)
+    assert {"upgrade", "--with-new-pkgs"} <= set(words)
+    assert "install" not in words
+
+
+def test_apt_does_not_install_a_file_with_state_absent(call: Any, words: list[str]) -> None:
+    assert call("apt", deb="/a.deb", state="absent")["msg"] == "deb only supports state=present"
+    assert words == []

@@ -141,3 +141,17 @@ def test_a_damaged_archive_is_reported(call: Any, tmp_path: Path) -> None:
     assert "cannot be unpacked" in unpack(call, tmp_path, b"not an archive")["msg"]
     truncated_archive = tar([("f", bytes(range(256)) * 4000)])[:-500]
     assert unpack(call, tmp_path, truncated_archive)["failed"]
+
+
+def test_a_file_with_the_same_size_and_time_is_replaced(call: Any, tmp_path: Path) -> None:
+    for version in (b"1.2.3", b"1.2.4"):
+        assert unpack(call, tmp_path, tar([("version", version)]))["changed"]
+        assert (tmp_path / "version").read_bytes() == version
+
+
+def test_a_tar_archive_can_end_with_a_zip_file(call: Any, tmp_path: Path) -> None:
+    jar = io.BytesIO()
+    with zipfile.ZipFile(jar, "w") as archive:
+        archive.writestr("Main.class", "")
+    unpack(call, tmp_path, tar([("app.jar", jar.getvalue())], "w"))
+    assert [path.name for path in tmp_path.iterdir()] == ["app.jar"]

@@ -431,3 +431,13 @@ def test_a_task_fails_if_it_cannot_check_creates(
     (result,) = project.tasks(f"- {task} creates: {tmp_path}/loop/file}}", "a").results("a")
     assert result["failed"]
     assert result["msg"].startswith(f"cannot read the properties of {tmp_path}/loop/file")
+
+
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [("src: '', dest: /tmp", "copy needs src or content"), ("src: a, dest: ''", "dest is empty")],
+)
+def test_copy_refuses_empty_paths(project: Project, args: str, message: str) -> None:
+    project.write("files/a/file", "")
+    (result,) = project.tasks(f"- copy: {{{args}}}", "a", check=True).results("a")
+    assert result["msg"] == message
