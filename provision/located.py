@@ -179,6 +179,15 @@ class _Loader(_BoundedLoader):
         return super().construct_object(node, deep)
 
 
+class _ComposeLoader(_Loader):
+    """Read ``53:53`` as text, as Docker does, and not as a number in base 60 (YAML 1.1)."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag.endswith((":int", ":float")) and ":" in node.value:
+            node.tag = _STRING_TAG
+        return super().construct_object(node, deep)
+
+
 def _string(loader: _Loader, node: yaml.ScalarNode) -> LocatedStr:
     _expect(loader, node, yaml.ScalarNode, "string")
     return LocatedStr(node.value, loader.place(node), loader.unsafe)
@@ -272,6 +281,12 @@ def parse_yaml(text: str, file: str, *, trusted: bool = False) -> Any:
             repeat too many values.
     """
     make_loader = functools.partial(_Loader, trusted=trusted)
+    return _parse(make_loader, text, file, lambda loader: loader.get_single_data())
+
+
+def parse_compose(text: str, file: str) -> Any:
+    """Parse a compose file. Raises the errors of parse_yaml."""
+    make_loader = functools.partial(_ComposeLoader, trusted=False)
     return _parse(make_loader, text, file, lambda loader: loader.get_single_data())
 
 

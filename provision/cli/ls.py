@@ -21,11 +21,12 @@ def command(ctx: click.Context, /) -> None:
     from provision.cluster.workspace import workspaces
     from provision.machines.store import ClusterStore
 
+    current = (settings(ctx).workspace, settings(ctx).cluster)
     rows = []
     for folder in workspaces():
         for name in ClusterStore.names(folder):
             cluster = Cluster.open(folder, name)
-            is_current = (folder, name) == (settings(ctx).workspace, settings(ctx).cluster)
+            is_current = (folder, name) == current
             rows += [
                 (
                     f"{name} *" if is_current else name,

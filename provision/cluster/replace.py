@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from provision.cluster.bootstrap import bootstrap
-from provision.cluster.nodes.removal import forget, remove_from_clusters
+from provision.cluster.nodes.removal import forget_certificates, remove_from_clusters
 from provision.cluster.operation import Operation
 from provision.cluster.releases import with_release
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
@@ -64,7 +64,7 @@ def replace(
         approve([f"{old.name}: its machine with all its volumes"])
         state = remove_from_clusters(operation, old, force=force, force_cost=True, wait=wait)
         cluster.driver.destroy(cluster.spec, old.name)
-        forget(cluster, old.name)
+        forget_certificates(cluster, old.name)
         cluster.endpoints.pop(old.name, None)
         cluster.shape = dataclasses.replace(cluster.shape, releases=shape.releases)
         cluster.save()

@@ -146,7 +146,7 @@ class Shape:
     def with_role(self, index: int, role: str) -> Shape:
         """Return the shape with a machine in another role: ``manager`` or ``worker``."""
         leaders = {*self.manager_indexes, index} - ({index} if role == "worker" else set())
-        return self._with_managers([number for number in self.indexes if number in leaders])
+        return self.with_managers([number for number in self.indexes if number in leaders])
 
     def with_availability(self, name: str, availability: str) -> Shape:
         """Return the shape with a node's availability set to active, pause or drain."""
@@ -190,9 +190,9 @@ class Shape:
             managers=managers,
             leaders=(),
         )
-        return shape._with_managers([index for index in indexes if index in leaders])
+        return shape.with_managers([index for index in indexes if index in leaders])
 
-    def _with_managers(self, leaders: Sequence[int]) -> Shape:
+    def with_managers(self, leaders: Sequence[int]) -> Shape:
         """Return the shape with exactly these managers."""
         is_default = tuple(leaders) == self.indexes[: len(leaders)]
         return dataclasses.replace(

@@ -47,7 +47,7 @@ def workspace(cluster: str | None = None) -> Path:
     if configured_path := os.environ.get(VARIABLE):
         return Path(configured_path).expanduser().absolute()
     project = _project_folder()
-    folders = workspaces() if project is None else [project, *workspaces()]
+    folders = _all_folders() if project is None else [project, *_all_folders()]
     with_cluster = [folder for folder in folders if cluster and cluster in cluster_names(folder)]
     folder = (with_cluster or folders)[0]
     if folder != user_folder():
@@ -57,9 +57,19 @@ def workspace(cluster: str | None = None) -> Path:
 
 
 def workspaces() -> list[Path]:
-    """Return the user's state folder and the state folders of projects that provision has used."""
+    """Return the user's state folder and the trusted state folders of known projects."""
     if configured_path := os.environ.get(VARIABLE):
         return [Path(configured_path).expanduser().absolute()]
+    folders = []
+    for folder in _all_folders():
+        with suppress(UsageError):
+            if folder != user_folder():
+                _require_trusted(folder)
+            folders.append(folder)
+    return folders
+
+
+def _all_folders() -> list[Path]:
     project = _project_folder()
     folders = [user_folder(), *_known_projects(), *([project] if project else [])]
     return list(dict.fromkeys(folders))

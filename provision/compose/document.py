@@ -10,7 +10,7 @@ from provision.compose.interpolation import Variables
 from provision.compose.long_form import LongForm, Source
 from provision.compose.section import Section
 from provision.errors import DataError, Location
-from provision.located import LocatedDict, LocatedList, parse_yaml
+from provision.located import LocatedDict, LocatedList, parse_compose
 
 PARTS = ("services", "networks", "volumes", "secrets", "configs")
 _REPLACED_LISTS = frozenset({"command", "entrypoint", "test"})
@@ -55,7 +55,7 @@ def read_document(sources: Sequence[Source], variables: Mapping[str, str]) -> Do
         start = Location(source.name)
         data = source.content
         if isinstance(data, str):
-            data = parse_yaml(data, source.name)
+            data = parse_compose(data, source.name)
         file = Section(interpolation.fill(data, start), source.name, start)
         if not file:
             raise DataError("this compose file is empty", at=start)

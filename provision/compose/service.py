@@ -15,7 +15,7 @@ from typing import Any
 from provision.agent.docker.stack_specs import IMAGE_LABEL, STACK_LABEL
 from provision.compose.container import container_spec
 from provision.compose.long_form import LAST_PORT
-from provision.compose.names import Names
+from provision.compose.names import PREDEFINED_NETWORKS, Names
 from provision.compose.section import Section, without_none
 from provision.errors import DataError
 
@@ -180,10 +180,12 @@ def _networks(section: Section, service: str, names: Names) -> list[dict[str, An
                     at=network.location(address),
                     hint=f"remove {address}",
                 )
+        target = names.network(key, network.at if key in networks.names() else section.at)
+        aliases = sorted({*network.texts("aliases"), service})
         attachments.append(
             without_none(
-                Target=names.network(key, network.at if key in networks.names() else section.at),
-                Aliases=sorted({*network.texts("aliases"), service}),
+                Target=target,
+                Aliases=None if target in PREDEFINED_NETWORKS else aliases,
                 DriverOpts=network.labels("driver_opts") or None,
             )
         )

@@ -75,7 +75,6 @@ def _read(
         path = Path(source)
         if "," in source and not _exists(path):
             _read_host_list(source, data)
-            folders.append(Path.cwd())
         elif not strict and not _exists(path):
             data.warnings.append(f"there is no inventory {path}")
         else:

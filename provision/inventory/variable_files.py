@@ -146,7 +146,8 @@ def _walk(folder: Path) -> Iterator[Path]:
         if entry.name.startswith(".") or entry.name.endswith("~"):
             continue
         if entry.is_dir():
-            yield from _walk(entry)
+            if not entry.suffix:  # as in Ansible, which skips folders such as old.bak
+                yield from _walk(entry)
         elif entry.suffix in EXTENSIONS:
             yield entry
 

@@ -67,12 +67,16 @@ def _read_group(name: Any, body: Any, at: Location, inventory: InventoryData) ->
             )
     for variable, value in _entries(body, "vars", name).items():
         inventory.set_group_var(group, variable, value, _key_at(body["vars"], variable))
-    for child, child_body in _entries(body, "children", name).items():
-        child_at = _key_at(body["children"], child) or at
-        child_group = _read_group(child, child_body, child_at, inventory)
-        inventory.add_child(group, child_group, child_at)
-    for entry, variables in _entries(body, "hosts", name).items():
-        _read_host(entry, variables, group, _key_at(body["hosts"], entry) or at, inventory)
+    # As in Ansible, the order in the file decides which value of a host's variable wins.
+    for key in body:
+        if key == "children":
+            for child, child_body in _entries(body, key, name).items():
+                child_at = _key_at(body[key], child) or at
+                child_group = _read_group(child, child_body, child_at, inventory)
+                inventory.add_child(group, child_group, child_at)
+        elif key == "hosts":
+            for entry, variables in _entries(body, key, name).items():
+                _read_host(entry, variables, group, _key_at(body[key], entry) or at, inventory)
     return group
 
 

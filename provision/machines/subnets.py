@@ -93,7 +93,8 @@ def routes_from_ip(text: str) -> dict[ipaddress.IPv4Network, str]:
     routes = {}
     for route in json.loads(text or "[]"):
         destination = route.get("dst", "default")
-        if destination != "default":
+        # VPNs replace the default route with its two halves.
+        if destination not in ("default", "0.0.0.0/1", "128.0.0.0/1"):
             network = ipaddress.IPv4Network(destination, strict=False)
             routes[network] = f"route of this host on {route.get('dev', '?')}"
     return routes
@@ -104,7 +105,7 @@ def routes_from_proc(lines: Iterable[str]) -> dict[ipaddress.IPv4Network, str]:
     routes = {}
     for line in list(lines)[1:]:
         device, destination, _, _, _, _, _, mask, *_ = line.split()
-        if int(mask, 16):
+        if int(mask, 16).bit_count() > 1:
             network = ipaddress.IPv4Network(
                 (_little_endian(destination), _little_endian(mask)), strict=False
             )

@@ -5,6 +5,7 @@ These functions raise only PlaybookError, which holds all errors of a load (see 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -63,6 +64,10 @@ def load_playbook(
     plays: list[Play] = []
     with _reporting_errors(state, path, raising=errors is None):
         plays = read_playbook(path, state, Settings())
+    counts: Counter[tuple[Path, str]] = Counter()
+    for play in plays:
+        play.occurrence = counts[play.file, play.name]
+        counts[play.file, play.name] += 1
     return Playbook(path=path, plays=tuple(plays))
 
 

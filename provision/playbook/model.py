@@ -205,11 +205,13 @@ class Play:
         roles: all roles of the play in order, including dependencies and imported roles.
         role_keys: the keys of roles that run only once per play (see ``roles.LoadedRole``).
         handlers: the handlers of ``roles:``, then the play's own, then those of imported roles.
+        occurrence: how many earlier plays of the playbook have the same file and name.
     """
 
     at: Location
     file: Path
     name: str
+    occurrence: int = 0
     hosts: Any
     settings: Settings
     sections: Sequence[Sequence[Node]]

@@ -23,7 +23,7 @@ def prepare(path: Path) -> None:
         raise ProvisionError(
             f"cannot write the report {path}: it is a folder", hint="name a file in that folder"
         )
-    if not os.access(path.parent, os.W_OK):
+    if not _is_stream(path) and not os.access(path.parent, os.W_OK):
         raise ProvisionError(
             f"cannot write the report {path}: its folder is not writable",
             hint="choose a folder that you can write to",
@@ -33,6 +33,10 @@ def prepare(path: Path) -> None:
 def write_file(path: Path, text: str) -> None:
     """Replace a file atomically. Raises ProvisionError if it cannot be written."""
     try:
+        if _is_stream(path):
+            with path.open("a", encoding="utf-8", errors="replace") as stream:
+                stream.write(text)
+            return
         handle, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
         try:
             with os.fdopen(handle, "w", encoding="utf-8", errors="replace") as stream:
@@ -44,6 +48,11 @@ def write_file(path: Path, text: str) -> None:
             raise
     except OSError as error:
         raise write_error(path, error) from None
+
+
+def _is_stream(path: Path) -> bool:
+    """Return whether a path is a device such as /dev/stdout or a pipe, which cannot be replaced."""
+    return path.parent in (Path("/dev"), Path("/dev/fd")) or path.is_fifo()
 
 
 def _umask() -> int:

@@ -104,7 +104,7 @@ def names_in(text: str) -> frozenset[str] | None:
     except TemplateSyntaxError:
         return _NO_NAMES
     names = frozenset(node.name for node in tree.find_all(nodes.Name) if node.ctx == "load")
-    filters = {node.name for node in tree.find_all(nodes.Filter)}
+    filters = {node.name.rpartition(".")[2] for node in tree.find_all(nodes.Filter)}
     if names & _UNPREDICTABLE or filters & _UNPREDICTABLE_FILTERS:
         return None
     if next(tree.find_all((nodes.Include, nodes.Import, nodes.FromImport)), None):

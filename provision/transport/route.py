@@ -158,14 +158,20 @@ def _read_config(target: Target) -> HostOptions:
         raise UsageError(f"cannot parse this file: {error}", at=Location(str(path))) from None
 
 
-def _lines(path: Path, depth: int) -> list[str]:
-    """Return the file's lines with each Include expanded, because Paramiko does not do this."""
+def _lines(path: Path, depth: int, section: str = "Host *") -> list[str]:
+    """Return the file's lines with each Include expanded, because Paramiko does not do this.
+
+    Parameters:
+        section: the Host or Match line that applies at the start of the file.
+    """
     try:
         text = path.read_text(encoding="utf-8", errors="replace")
     except OSError:
         return []
     lines: list[str] = []
     for line in text.splitlines():
+        if re.match(r"\s*(host|match)[\s=]", line, re.IGNORECASE):
+            section = line
         match = _INCLUDE.match(line)
         if not match or depth > MAX_HOPS:
             lines.append(line)
@@ -174,5 +180,6 @@ def _lines(path: Path, depth: int) -> list[str]:
             pattern = Path(name).expanduser()
             base = Path("/" if pattern.is_absolute() else "~/.ssh").expanduser()
             for included in sorted(base.glob(str(pattern).lstrip("/"))):
-                lines += _lines(included, depth + 1)
+                # The included file's last section must not extend into this file.
+                lines += [*_lines(included, depth + 1, section), section]
     return lines

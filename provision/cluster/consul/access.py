@@ -116,8 +116,11 @@ def run_consul(
         with suppress(BrokenPipeError):
             if consul is not None:
                 pipe.write(token(consul, management=management).encode() + b"\n")
-            if stdin is not None:
-                shutil.copyfileobj(stdin, pipe)
+                pipe.flush()
+            # Read without a buffer, because Python aborts at exit if this thread holds its lock.
+            while stdin is not None and (chunk := getattr(stdin, "raw", stdin).read(65536)):
+                pipe.write(chunk)
+                pipe.flush()
             pipe.close()
 
     # Write in the background, because the caller may never close the standard input.

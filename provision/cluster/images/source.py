@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
@@ -54,8 +55,15 @@ class ImageSource:
         with engine_errors():
             # The Engine may prepare a large archive for minutes before it sends anything.
             connection, response = self.engine.waiting().open("GET", f"/images/get?{names}")
+
+        def read() -> bytes:
+            try:
+                return response.read(_CHUNK)
+            except (OSError, HTTPException) as error:
+                raise TaskFailed(f"{self.location} stopped sending the image: {error}") from None
+
         try:
-            yield iter(lambda: response.read(_CHUNK), b"")
+            yield iter(read, b"")
         finally:
             connection.close()
 

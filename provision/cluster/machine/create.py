@@ -104,6 +104,9 @@ def _declare(store: ClusterStore, machine: MachineOptions, progress: Progress) -
         named = [*(other for other in saved_shape.named if other.name != entry.name), entry]
         named.sort(key=lambda entry: entry.index)
         shape = dataclasses.replace(saved_shape, named=tuple(named))
+        if len(saved_shape.manager_indexes) == saved_shape.managers:
+            # The machine may get the index of a removed manager, but must not take over its role.
+            shape = shape.with_managers(saved_shape.manager_indexes)
     main_driver = state.driver if state is not None else entry.driver
     options = state.driver_options if state is not None else {}
     return Cluster.declared(store, state, shape, main_driver, options, selected_driver=entry.driver)

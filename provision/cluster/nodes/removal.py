@@ -94,11 +94,16 @@ def remove_from_clusters(
 
 def forget(cluster: Cluster, machine: str) -> None:
     """Remove the local files for a node, such as its certificates and variables."""
+    forget_certificates(cluster, machine)
+    host_vars(cluster.store, machine).unlink(missing_ok=True)
+
+
+def forget_certificates(cluster: Cluster, machine: str) -> None:
+    """Remove a node's certificates, and the Docker context that contains copies of them."""
     docker_tls.forget(cluster.store, machine)
     for path in consul_tls.files_of(cluster.store).server(machine):
         path.unlink(missing_ok=True)
     remove_context(ClusterMachine(cluster, machine))
-    host_vars(cluster.store, machine).unlink(missing_ok=True)
 
 
 def update_consul(operation: Operation) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
@@ -35,6 +36,9 @@ def set_availability(
     identity = member(operation.view, manager, node.name).id
     cluster = operation.cluster
     cluster.shape = cluster.shape.with_availability(node.name, availability)
+    if cluster.node(node.name).availability != availability:  # managers are drained by default
+        explicit_values = {**cluster.shape.availability, node.name: availability}
+        cluster.shape = dataclasses.replace(cluster.shape, availability=explicit_values)
     cluster.save()
     moving = _services(operation.view, manager, identity) if availability == "drain" else {}
     _apply_availability(operation, manager, node, identity, availability)

@@ -102,8 +102,9 @@ class VagrantDriver:
     def create(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
         folder = ShapeFolder(cluster)
         shape = self._require_shape(cluster, spec.name)
-        if not folder.host_keys(spec.name):
-            if self._exists(cluster, shape, spec.name):
+        exists = self._exists(cluster, shape, spec.name)
+        if not exists or not folder.host_keys(spec.name):
+            if exists:
                 # Vagrant configures the network and the host name only when it creates a machine.
                 progress(spec.name, "an earlier run left it incomplete; creating it again")
                 with creation_lock(spec.name, progress):  # Vagrant may also remove shared networks

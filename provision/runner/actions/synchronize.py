@@ -117,7 +117,7 @@ def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
 
 
 def _remote(target: Target, path: str, with_user: bool) -> str:
-    if ":" in path:
+    if path.startswith("rsync://"):
         return path
     address = f"[{target.address}]" if ":" in target.address else target.address
     return f"{target.user}@{address}:{path}" if with_user and target.user else f"{address}:{path}"
@@ -132,7 +132,7 @@ def _local(context: TaskContext, path: str, must_exist: bool) -> str:
         return (
             str(find(context.search(), "files", path, at=context.task.at, directory=None)) + ending
         )
-    return str(Path(str(context.scope["playbook_dir"]), path).expanduser()) + ending
+    return str(Path(str(context.scope["playbook_dir"]), Path(path).expanduser())) + ending
 
 
 ACTION = Action(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from provision.agent.spec import Param, Spec
-from provision.errors import Unreachable
+from provision.errors import TaskFailed, Unreachable
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
 
@@ -16,7 +16,10 @@ def run(context: TaskContext) -> Result:
     if args["delay"]:
         context.report_progress(f"waiting for {args['delay']:g} s first")
         context.sleep(args["delay"])
-    wait_until_reachable(context, started + args["timeout"], args["sleep"])
+    try:
+        wait_until_reachable(context, started + args["timeout"], args["sleep"])
+    except Unreachable as error:  # as in Ansible, `rescue` and `ignore_errors` apply
+        raise TaskFailed(f"timed out waiting for the host: {error}", hint=error.hint) from None
     return {"changed": False, "elapsed": int(time.monotonic() - started)}
 
 

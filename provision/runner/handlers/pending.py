@@ -21,7 +21,8 @@ Notifications = Mapping[int, list[str]]
 
 def play_key(play: Play) -> str:
     """Return the text that identifies a play from one run to the next."""
-    return f"{play.file.absolute()}: {play.name}"
+    number = f" ({play.occurrence + 1})" if play.occurrence else ""
+    return f"{play.file.absolute()}: {play.name}{number}"
 
 
 class PendingHandlers:

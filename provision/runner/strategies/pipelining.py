@@ -181,6 +181,8 @@ class Pipeline:
                     if context is not None:
                         if session is not None and context.session is not session:
                             break
+                        if sent and _reads_files_of_its_host(context):
+                            break
                         request = _request_of(context, pending)
                         executor.send(context, replace(request, chain=chain))
                 except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
@@ -244,7 +246,14 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
     waits = task.until or task.retries is not None or (loop and (loop.pause or loop.break_when))
     delegates = task.settings.delegate_to is not None
     sets_facts = any(name == "ansible_facts" for name, _ in spec.returns)
-    if waits or delegates or sets_facts or task.action in ACTIONS or isinstance(spec, ForeignSpec):
+    if (
+        waits
+        or task.async_
+        or delegates
+        or sets_facts
+        or task.action in ACTIONS
+        or isinstance(spec, ForeignSpec)
+    ):
         return False
     if task.register is None:
         return True
@@ -255,6 +264,12 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
         return False
     dependencies = [scope.uses(name) for name in names]
     return all(used is not None and task.register not in used for used in dependencies)
+
+
+def _reads_files_of_its_host(context: TaskContext) -> bool:
+    """Return whether the controller reads a file that an earlier task may still write."""
+    reads_file = context.task.action in ACTIONS and bool(context.args.get("src"))
+    return reads_file and context.connection.target.connection == "local"
 
 
 def _check_names(names: frozenset[str] | None, scope: Scope, pending: set[str]) -> None:

@@ -49,7 +49,7 @@ class VarsFiles:
         )
         self._shared: _Layers | None = () if not self._entries else None
         self._hosts: dict[str, _Layers] = {}
-        self._loading: set[str] = set()
+        self._loading: dict[str, _Layers] = {}
 
     def of(self, host: str) -> _Layers:
         """Return the variables of each file for a host, the last file first."""
@@ -58,12 +58,12 @@ class VarsFiles:
         if host in self._hosts:
             return self._hosts[host]
         if host in self._loading:  # a name in vars_files uses the host's variables
-            return ()
-        self._loading.add(host)
+            return self._loading[host]
+        self._loading[host] = ()
         try:
             layers, complete = self._load(host)
         finally:
-            self._loading.discard(host)
+            del self._loading[host]
         if complete and self._constant:
             self._shared = layers
         elif complete:
@@ -87,6 +87,7 @@ class VarsFiles:
                 complete = False
             else:
                 layers.append(variables)
+                self._loading[host] = tuple(reversed(layers))
         return tuple(reversed(layers)), complete
 
     def _load_first(self, host: str, names: list[Any]) -> Mapping[str, Any] | None:

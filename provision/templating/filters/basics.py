@@ -44,11 +44,15 @@ def to_bool(value: Any) -> bool:
     return value == 1 if isinstance(value, int | float) else False
 
 
+@takes_undefined
 def ternary(value: Any, true_val: Any, false_val: Any, none_val: Any = None) -> Any:
     """Return ``true_val`` if the value is truthy, or ``false_val`` otherwise.
 
-    If the value is None and ``none_val`` is given, return ``none_val`` instead.
+    If the value is None and ``none_val`` is given, return ``none_val`` instead. The unused values
+    may be undefined.
     """
+    if isinstance(value, Undefined):
+        return value
     if value is None and none_val is not None:
         return none_val
     return true_val if bool(value) else false_val

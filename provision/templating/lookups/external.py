@@ -71,6 +71,8 @@ def _fetch(address: str, options: dict[str, Any]) -> str:
     import urllib.error
     import urllib.request
 
+    from provision.agent.http_sending import Redirects
+
     if not address.startswith(("http://", "https://", "ftp://", "file://")):
         raise TemplateError(f"'{address}' is not a URL")
     request = urllib.request.Request(address, headers={"User-Agent": options["http_agent"]})
@@ -82,7 +84,7 @@ def _fetch(address: str, options: dict[str, Any]) -> str:
     context = ssl.create_default_context()
     if not options["validate_certs"]:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    handlers: list[Any] = [urllib.request.HTTPSHandler(context=context)]
+    handlers: list[Any] = [urllib.request.HTTPSHandler(context=context), Redirects("all", ())]
     if not options["use_proxy"]:
         handlers.append(urllib.request.ProxyHandler({}))
     opener = urllib.request.build_opener(*handlers)

@@ -24,13 +24,14 @@ def password(request: Request) -> list[Any]:
     """Return random passwords: ``path length=20 chars=digits``.
 
     A password stays the same as long as its file exists. Only the owner can read the file. With the
-    path ``/dev/null`` each use gives a new password.
+    path ``/dev/null`` each use gives a new password. Relative paths start in the playbook's folder.
     """
     passwords = []
     for term in request.texts():
         path, options = _parse(term)
         options = request.take(**{**_OPTIONS, **options})
-        passwords.append(_password(Path(path), options))
+        file = Path(request.scope.get("playbook_dir", ""), Path(path).expanduser())
+        passwords.append(_password(file, options))
     return passwords
 
 

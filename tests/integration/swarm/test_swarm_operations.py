@@ -130,6 +130,10 @@ def test_bootstrap_drains_managers_and_sets_the_validity_of_certificates(lab: Co
     wait_until(lambda: set(nodes_of_service(lab, "web")) == {4}, "all replicas run on the worker")
     validity = lab.on(1, "docker info --format '{{.Swarm.Cluster.Spec.CAConfig.NodeCertExpiry}}'")
     assert validity.strip() == "720h0m0s"
+    lab.run("node", "activate", "1")
+    assert json.loads(lab.run("inventory", "--host", lab.node(1)).stdout)["swarm_availability"] == (
+        "active"
+    )
     lab.run("bootstrap", "swarm", "--no-drain-managers")
     assert {row["availability"] for row in nodes(lab).values()} == {"active"}
 
@@ -281,7 +285,11 @@ def test_a_replaced_manager_keeps_its_name_role_and_labels(
     lab.run("node", "label", "3", "rack=7")
     read_id = "docker node inspect --format '{{.ID}}' " + lab.node(3)
     old_id = lab.on(1, read_id)
+    variables = lab.state / "host_vars" / f"{lab.node(3)}.yml"
+    variables.parent.mkdir(exist_ok=True)
+    variables.write_text("owner: ann\n")
     lab.run("node", "replace", "3", "--yes")
+    assert variables.exists()
     assert lab.on(1, read_id) != old_id
     node = nodes(lab)[3]
     assert (node["swarm"], node["state"], node["labels"]) == ("manager", "ready", {"rack": "7"})

@@ -106,3 +106,9 @@ def test_a_folder_that_came_with_a_repository_is_refused(tmp_path: Path) -> None
     subprocess.run(["git", "add", "--all"], cwd=tmp_path, check=True)
     with pytest.raises(UsageError, match="committed to a git repository"):
         workspace()
+
+
+def test_untrusted_state_folders_are_not_listed(tmp_path: Path) -> None:
+    assert tmp_path / ".provision" in workspaces()
+    (tmp_path / ".provision").chmod(0o777)
+    assert tmp_path / ".provision" not in workspaces()

@@ -37,6 +37,7 @@ def test_a_minimal_service_gets_the_defaults():
         ("environment: {HERE: , MISSING: }", "Env", ["HERE=yes"]),
         ("labels: [a=b]", "Labels", {"a": "b", **STACK}),
         ("user: 1000", "User", "1000"),
+        ("user: 33:33", "User", "33:33"),
         ("working_dir: /w", "Dir", "/w"),
         ("hostname: h", "Hostname", "h"),
         ("stop_grace_period: 1m30s", "StopGracePeriod", 90 * 10**9),
@@ -330,3 +331,9 @@ def test_short_and_long_forms_of_a_port_are_merged():
         "services: {web: {ports: [{target: 80, published: '8080'}]}}",
     ).services
     assert len(spec["EndpointSpec"]["Ports"]) == 1
+
+
+def test_a_service_has_no_alias_on_the_host_network():
+    networks = "networks: {host: {external: true}}"
+    (spec,) = load(f"services: {{web: {{image: nginx, networks: [host]}}}}\n{networks}").services
+    assert spec["TaskTemplate"]["Networks"] == [{"Target": "host"}]

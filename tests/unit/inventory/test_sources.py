@@ -267,3 +267,22 @@ def test_any_yaml_tree_is_read_or_reported(tree: object) -> None:
         data.complete()
     except DataError as error:
         assert error.message
+
+
+def test_the_last_value_of_a_host_in_a_yaml_file_wins(tmp_path: Path) -> None:
+    text = "all: {hosts: {a: {port: 1}}, children: {web: {hosts: {a: {port: 2}}}}}"
+    assert variables(load_inventory([write(tmp_path / "hosts.yml", text)]), "a") == {"port": 2}
+
+
+def test_a_list_of_hosts_has_no_variable_files(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    write(tmp_path / "group_vars" / "all.yml", "port: 1")
+    assert variables(load_inventory(["a,"]), "a") == {}
+
+
+def test_folders_of_variables_with_an_extension_are_skipped(tmp_path: Path) -> None:
+    write(tmp_path / "group_vars" / "all" / "new" / "main.yml", "port: 1")
+    write(tmp_path / "group_vars" / "all" / "old.bak" / "main.yml", "port: 2")
+    assert variables(ini(tmp_path, "a"), "a") == {"port": 1}

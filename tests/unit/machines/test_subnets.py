@@ -77,3 +77,8 @@ def test_routes_are_parsed_from_proc() -> None:
 
 def test_this_hosts_routes_can_be_read() -> None:
     assert all(isinstance(net, ipaddress.IPv4Network) for net in subnets.host_routes())
+
+
+def test_the_default_routes_of_a_vpn_occupy_no_subnet() -> None:
+    assert subnets.routes_from_ip('[{"dst": "0.0.0.0/1"}, {"dst": "128.0.0.0/1"}]') == {}
+    assert subnets.routes_from_proc(["", "tun0 00000080 0 0 0 0 0 00000080 0 0 0"]) == {}

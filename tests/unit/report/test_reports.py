@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import os
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
@@ -18,6 +19,7 @@ from provision import report
 from provision.cli.app import run
 from provision.errors import Location, ProvisionError
 from provision.report.ci_reports import junit_document
+from provision.report.files import write_file
 from provision.report.json_reports import JsonDocument, as_object
 from provision.report.record import Recorder
 from provision.runner.events import (
@@ -265,3 +267,12 @@ def test_the_json_document_can_hide_deprecation_warnings() -> None:
     report(Warned(message="old", deprecation=True))
     report(Warned(message="careful"))
     assert stderr.getvalue() == "[WARNING]: careful\n"
+
+
+def test_a_report_can_be_written_to_a_pipe(tmp_path: Path) -> None:
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    with os.fdopen(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)) as reader:
+        write_file(pipe, "report")
+        assert reader.read() == "report"
+    assert pipe.is_fifo()

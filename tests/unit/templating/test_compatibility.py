@@ -86,6 +86,8 @@ RAW: dict[str, Any] = {
         ("{{ 'a b' | quote }}", "'a b'"),
         ("{{ '' | quote }}", "''"),
         ("{{ true | ternary('a','b') }}", "a"),
+        ("{{ (nope is defined) | ternary(nope, 'b') }}", "b"),
+        ("{{ nope | ternary('a', 'b') | default('c') }}", "c"),
         ("{{ none | ternary('a','b','c') }}", "c"),
         ("{{ 1048576 | human_readable }}", "1.00 MB"),
         ("{{ 1500 | human_readable }}", "1.46 KB"),

@@ -1,8 +1,10 @@
-"""The password, template and ini lookups honor their options."""
+"""The password, template, ini and url lookups honor their options."""
 
 from __future__ import annotations
 
+import threading
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -47,3 +49,28 @@ def test_a_header_overrides_only_its_own_options(tmp_path: Path) -> None:
 def test_ini_converts_booleans_in_a_term(tmp_path: Path) -> None:
     (tmp_path / "i").write_text("[global]\na = x\nab = y\n")
     assert lookup("ini", f"a file={tmp_path}/i re=false") == "x"
+
+
+def test_a_password_is_stored_next_to_the_playbook(tmp_path: Path) -> None:
+    (tmp_path / "db").write_text("stored\n")
+    templar = Templar()
+    scope = templar.scope({"playbook_dir": str(tmp_path)})
+    assert templar.render(trust("{{ lookup('password', 'db') }}"), scope) == "stored"
+
+
+def test_url_sends_no_password_to_another_host() -> None:
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(302 if self.path == "/" else 200)
+            self.send_header("Location", f"http://localhost:{server.server_port}/other")
+            self.end_headers()
+            self.wfile.write(self.headers.get("Authorization", "anonymous").encode())
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        url, options = f"http://127.0.0.1:{server.server_port}/", "username='me', use_proxy=false"
+        try:
+            assert lookup("url", f"{url}direct", options).startswith("Basic ")
+            assert lookup("url", url, options) == "anonymous"
+        finally:
+            server.shutdown()

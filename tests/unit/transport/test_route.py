@@ -162,3 +162,10 @@ def test_ssh_config_and_target_can_disable_host_key_checking(home: Path) -> None
     assert not route(Target("n", host_key_checking=False))[0].check_key
     configure(home, "Host n\n  StrictHostKeyChecking no\n")
     assert not route(Target("n"))[0].check_key
+
+
+def test_settings_after_an_include_belong_to_the_including_file(home: Path) -> None:
+    (home / ".ssh/more").write_text("Host other\n  User other\n")
+    configure(home, "Include more\nUser deploy\nHost node1\n  Include more\n  Port 2222\n")
+    assert route(Target("node1"))[0].where == "deploy@node1:2222"
+    assert route(Target("other"))[0].where == "other@other:22"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Any, cast
@@ -279,3 +280,13 @@ def test_no_answer_counts_as_an_entry() -> None:
     assert entry.path == ""
     nodes = ClusterView(SERVERS, FakeNodes(NO_ENTRIES))
     assert _remaining_entries(nodes, SERVERS[0], REMOVED) == []
+
+
+@pytest.mark.timeout(30)
+def test_consul_gets_its_token_while_the_input_stays_open(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(access, "ssh", lambda cluster: ["sh", "-c", "read token; exit 7"])
+    reader, writer = os.pipe()
+    with os.fdopen(reader, "rb") as stdin, os.fdopen(writer, "wb"):
+        assert access.run_consul(cluster, ["members"], stdin=stdin) == 7

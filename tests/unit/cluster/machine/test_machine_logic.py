@@ -12,6 +12,7 @@ import pytest
 
 from provision.cluster import servers
 from provision.cluster.machine import shell_env, transfer
+from provision.cluster.machine.create import MachineOptions, _declare
 from provision.cluster.machine.engine_options import engine_variables
 from provision.cluster.machine.view import STATES, aligned, render
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
@@ -185,3 +186,11 @@ def test_named_machines_come_after_counted_ones_and_share_roles() -> None:
 
 def test_states_have_the_names_of_docker_machine() -> None:
     assert set(STATES.values()) == {"Running", "Stopped", "Error", "Not Found"}
+
+
+def test_a_new_machine_does_not_take_the_role_of_a_manager(tmp_path: Path) -> None:
+    """The new machine gets index 101, which a removed manager had."""
+    shape = Shape(nodes=0, managers=1, named=(Named("old", 102, "static"),))
+    cluster = static_cluster(tmp_path, {"old": Endpoint("192.0.2.1", "root")}, shape)
+    machine = MachineOptions("new", "static", options={"address": "192.0.2.2"})
+    assert _declare(cluster.store, machine, print).shape.manager_indexes == (102,)

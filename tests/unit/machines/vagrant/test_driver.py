@@ -359,3 +359,12 @@ def test_virtualbox_without_its_kernel_module_does_not_work(fakes: Fakes) -> Non
 def test_invalid_options_are_refused(options: dict[str, str], message: str) -> None:
     with pytest.raises(UsageError, match=message):
         VagrantDriver(options)
+
+
+def test_a_machine_that_was_destroyed_with_vagrant_gets_new_host_keys(
+    cluster: ClusterSpec, fakes: Fakes, sshd: int
+) -> None:
+    fakes.answer("vagrant ssh-config", f"Host x\n  HostName 127.0.0.1\n  Port {sshd}\n")
+    driver = prepared_driver(cluster, "lab-node-1")
+    ShapeFolder(cluster).pin("lab-node-1", ["ssh-ed25519 old"])
+    assert driver.create(cluster, MachineSpec("lab-node-1", 1, 1, 512), quiet).host_keys == (KEY,)

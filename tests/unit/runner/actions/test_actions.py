@@ -8,11 +8,12 @@ from typing import Any
 
 import pytest
 
-from provision.errors import DataError, PlaybookError
+from provision.errors import DataError, PlaybookError, Unreachable
 from provision.inventory import Vault
 from provision.runner.actions.copy import MAX_PENDING_CALLS
 from provision.runner.files.contents import MAX_INLINE_SIZE
 from tests.unit.runner.harness import Project
+from tests.unit.runner.local_sessions import LocalSessions
 
 
 def test_copy_finds_files_and_is_idempotent(project: Project, tmp_path: Path) -> None:
@@ -441,3 +442,13 @@ def test_copy_refuses_empty_paths(project: Project, args: str, message: str) -> 
     project.write("files/a/file", "")
     (result,) = project.tasks(f"- copy: {{{args}}}", "a", check=True).results("a")
     assert result["msg"] == message
+
+
+def test_wait_for_connection_fails_after_its_timeout(project: Project) -> None:
+    def refuse(target: Any, request: Any) -> Any:
+        raise Unreachable("connection refused")
+
+    task = "- wait_for_connection: {timeout: 0}"
+    (result,) = project.tasks(task, "a", sessions=LocalSessions(refuse)).results("a")
+    assert result["failed"]
+    assert "unreachable" not in result

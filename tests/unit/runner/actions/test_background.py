@@ -46,3 +46,15 @@ def test_a_host_that_does_not_come_back_is_unreachable(project: Project) -> None
         "- command: halt\n  async: 1\n  poll: 1", "a", sessions=LocalSessions(hook=reply)
     )
     assert run.recap["a"].unreachable == 1
+
+
+def test_an_item_starts_after_the_job_of_the_previous_item_has_ended(project: Project) -> None:
+    modules = []
+
+    def reply(target: Target, request: Request) -> dict[str, Any]:
+        modules.append(request.module)
+        return {"finished": True, "rc": 0} if request.module == "async_status" else STARTED
+
+    task = "- {command: 'true', async: 20, poll: 1, loop: [1, 2]}"
+    project.tasks(task, "a", sessions=LocalSessions(reply))
+    assert modules[:2] == ["command", "async_status"]

@@ -140,3 +140,9 @@ def test_a_file_that_cannot_be_written_causes_a_warning(project: Project) -> Non
     recorded = run(project, extra={"change": True})
     assert recorded.exit_code == 0
     assert any("cannot save notified handlers" in event.message for event in recorded.of(Warned))
+
+
+def test_an_earlier_play_with_the_same_name_keeps_pending_handlers(project: Project) -> None:
+    plays = "- {name: web, hosts: all, gather_facts: false, tasks: [debug: {}]}" + PLAY
+    run(project, play=plays, extra={"change": True, "broken": True})
+    assert "restart" in run(project, play=plays).titles()

@@ -265,3 +265,10 @@ def test_keywords_of_a_loop_see_the_previous_result(project: Project, keyword: s
         hosts="a",
     )
     assert [item["stdout"] for item in recorded.results("a")[0]["results"]] == ["1", "2"]
+
+
+def test_a_local_task_reads_its_source_after_earlier_tasks(project: Project) -> None:
+    first, second = project.write("first", "old"), project.folder / "second"
+    tasks = f"- copy: {{content: new, dest: {first}}}\n- copy: {{src: {first}, dest: {second}}}"
+    project.tasks(tasks, "a", inventory="a ansible_connection=local")
+    assert second.read_text() == "new"

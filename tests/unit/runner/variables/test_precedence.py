@@ -223,3 +223,15 @@ def test_variables_of_roles_can_be_private(
         private_role_vars=private,
     )
     assert run.messages("a") == [seen]
+
+
+def test_a_name_in_vars_files_can_use_an_earlier_file(project: Project) -> None:
+    project.write("common.yml", "stage: test")
+    project.write("test.yml", "port: 8080")
+    run = project.play("""
+        - hosts: a
+          gather_facts: false
+          vars_files: [common.yml, "{{ stage }}.yml"]
+          tasks: [debug: {msg: "{{ port }}"}]
+    """)
+    assert run.results("a")[0]["msg"] == 8080
