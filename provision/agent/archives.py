@@ -84,10 +84,7 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
             with zipfile.ZipFile(source) as archive:
                 yield _zip_members(archive)
             return
-        _rewind(source)
-        path = source if isinstance(source, str) else None
-        file = None if isinstance(source, str) else source
-        with tarfile.open(path, "r:*", file) as tar:
+        with _open_tar(source) as tar:
             yield _tar_members(tar)
     except (tarfile.TarError, zipfile.BadZipFile, EOFError, zlib.error, lzma.LZMAError) as error:
         raise ModuleFailed(
@@ -117,9 +114,23 @@ def handler(source: Source) -> str:
 
 def _is_zip(source: Source) -> bool:
     """Return whether a file is a zip archive, and not a tar archive that ends with one."""
+    import tarfile
     import zipfile
 
-    return handler(source) == "ZipArchive" and zipfile.is_zipfile(source)
+    if not zipfile.is_zipfile(source):
+        return False
+    try:
+        with _open_tar(source):
+            return False
+    except tarfile.TarError:
+        return True
+
+
+def _open_tar(source: Source) -> tarfile.TarFile:
+    import tarfile
+
+    _rewind(source)
+    return tarfile.open(source) if isinstance(source, str) else tarfile.open(fileobj=source)
 
 
 def _rewind(source: Source) -> None:

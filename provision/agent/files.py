@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import shlex
@@ -12,6 +13,8 @@ from typing import BinaryIO, Callable, Dict, Iterable, Optional, Tuple, Union
 from provision.agent import safe_path, temporary_files
 from provision.agent.spec import Param
 from provision.agent.task import ModuleFailed, ModuleTask
+
+_ACL = "system.posix_acl_access"
 
 MAX_DIFF_SIZE = 100 * 1024
 """The largest file in bytes whose content appears in a diff."""
@@ -211,6 +214,10 @@ def replace(
                     check(os.path.join(folder, os.path.basename(temporary)))
                 if (uid, gid) != (-1, -1):
                     os.fchown(file.fileno(), uid, gid)
+                if old_status:
+                    # Without its ACL, the file's group would get the permissions of the ACL's mask.
+                    with contextlib.suppress(OSError, AttributeError):  # macOS has no setxattr
+                        os.setxattr(handle, _ACL, os.getxattr(name, _ACL, follow_symlinks=False))
                 os.fchmod(file.fileno(), mode)
                 os.fsync(file.fileno())
             _move(temporary, name, unsafe_writes)

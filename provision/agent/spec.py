@@ -46,6 +46,7 @@ class Param(NamedTuple):
         elements: the type of a list's elements.
         options: the parameters of a dict, or of a list's dicts.
         secret: the value never appears in output, logs or diffs.
+        keep_empty: convert an empty string to ``[""]`` instead of an empty list.
     """
 
     name: str
@@ -58,6 +59,7 @@ class Param(NamedTuple):
     elements: Optional[str] = None
     options: Tuple["Param", ...] = ()
     secret: bool = False
+    keep_empty: bool = False
 
 
 class Spec(NamedTuple):
@@ -234,7 +236,7 @@ def _coerce(
 ) -> Any:
     place = f"{where}: {param.name}"
     if kind == "list":
-        items = _to_list(value)
+        items = [""] if param.keep_empty and value == "" else _to_list(value)
         element = param.elements or ("dict" if param.options else "raw")
         return [
             item

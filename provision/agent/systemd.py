@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any, Dict, List, Optional
 
 from provision.agent.task import Completed, ModuleTask
@@ -37,6 +38,8 @@ class Systemd:
         self.task = task
         self.options = [] if scope == "system" else [f"--{scope}"]
         self.env = {"LC_ALL": "C.UTF-8", "SYSTEMD_PAGER": "", "SYSTEMD_COLORS": "0"}
+        if scope == "user" and "XDG_RUNTIME_DIR" not in {**os.environ, **task.env}:
+            self.env["XDG_RUNTIME_DIR"] = f"/run/user/{os.geteuid()}"  # sudo removes it
 
     def control(self, *words: str) -> Completed:
         """Run ``systemctl WORDS``."""
@@ -176,8 +179,8 @@ def _enable(
         state = output[-1] if output else ""
     is_enabled = state in ENABLED_STATES
     # A static unit cannot be enabled or disabled. Enabling a unit that is only enabled until the
-    # next boot is a change.
-    needs_change = is_enabled != enabled or (enabled and state == "enabled-runtime")
+    # next boot, or only through another unit, is a change.
+    needs_change = is_enabled != enabled or (enabled and state in ("enabled-runtime", "indirect"))
     if state in ("static", "generated", "transient", "alias", "indirect") and not enabled:
         needs_change = False
     if needs_change:

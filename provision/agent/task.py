@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Union
 
 from provision.agent import process
@@ -102,6 +103,7 @@ class ModuleTask:
             raise ModuleFailed(f"cannot run the command: {error}", rc=2) from None
         if must_succeed and rc != 0:
             command_text = command if isinstance(command, str) else " ".join(command)
+            command_text = re.sub(r"://[^/\s]*@", "://********@", command_text)
             raise ModuleFailed(
                 f"{command_text}: exit status {rc}: {(err or out).strip()[-2000:]}",
                 rc=rc,

@@ -89,6 +89,7 @@ def inventory(ctx: click.Context, /, sources: tuple[str, ...], mode: str, name: 
     from provision.inventory.export import as_graph, as_list
 
     loaded_inventory = configured_inventory(list(sources) or default_sources(settings(ctx)))
+    loaded_inventory.load_adjacent(Path.cwd())
     if name is not None:
         _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
     elif mode == "graph":
@@ -155,6 +156,8 @@ def explain(
         plays = _plays(playbook, vault, {**overrides, "groups": loaded_inventory.groups_map()})
         loaded_inventory.load_adjacent(playbook.absolute().parent)
         plays = [play for play in plays if selected_host in loaded_inventory.match(play.hosts)]
+    else:
+        loaded_inventory.load_adjacent(Path.cwd())
     levels = list(loaded_inventory.layers(selected_host))
     for play in plays:
         levels = [*_role_defaults(play), *levels, *_play_variables(play, vault)]

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import shlex
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.errors import DataError, UsageError
+from provision.errors import DataError, Location, PlaybookError, UsageError
 
 if TYPE_CHECKING:
     from provision.inventory.vault import Vault
@@ -75,12 +75,18 @@ def _file(name: str) -> Path:
 
 
 def _pairs(value: str) -> dict[str, str]:
+    """Parse ``key=value`` pairs like the arguments of a task, as ansible-playbook does."""
     from provision.located import trust
 
+    # The full parser imports Jinja, which would delay the connections.
+    if simple_pair := re.fullmatch(r"([A-Za-z_]\w*)=([\w./:,@-]*)", value):
+        return {simple_pair[1]: trust(simple_pair[2])}
+    from provision.playbook.arguments import parse_text
+
     try:
-        pairs = [text.partition("=") for text in shlex.split(value)]
-    except ValueError as error:
-        raise UsageError(f"-e {value!r}: {error}") from None
-    if bare_keys := [key for key, equals, _ in pairs if not equals]:
-        raise UsageError(f"-e {value!r}: '{bare_keys[0]}' has no value", hint="write -e key=value")
-    return {key: trust(text) for key, _, text in pairs}
+        pairs, rest = parse_text(value, Location("--extra-vars"), lambda key: True)
+    except PlaybookError as error:
+        raise UsageError(f"-e: {error.message}") from None
+    if rest:
+        raise UsageError(f"-e: '{rest}' has no value", hint="write -e key=value")
+    return {key: trust(text) for key, text in pairs.items()}

@@ -86,7 +86,10 @@ def vault_from(
         return None
     from provision.inventory.vault import Vault
 
-    return Vault({name: _password(name, source) for name, source in sources})
+    passwords: dict[str, str] = {}
+    for number, (name, source) in enumerate(sources, 1):
+        passwords[f"{name}-{number}" if name in passwords else name] = _password(name, source)
+    return Vault(passwords)
 
 
 def _password(name: str, source: str) -> str:

@@ -104,12 +104,19 @@ def names_in(text: str) -> frozenset[str] | None:
     except TemplateSyntaxError:
         return _NO_NAMES
     names = frozenset(node.name for node in tree.find_all(nodes.Name) if node.ctx == "load")
-    filters = {node.name.rpartition(".")[2] for node in tree.find_all(nodes.Filter)}
+    filters = {_filter_name(node).rpartition(".")[2] for node in tree.find_all(nodes.Filter)}
     if names & _UNPREDICTABLE or filters & _UNPREDICTABLE_FILTERS:
         return None
     if next(tree.find_all((nodes.Include, nodes.Import, nodes.FromImport)), None):
         return None
     return names
+
+
+def _filter_name(node: nodes.Filter) -> str:
+    """Return the name of a filter, or of the filter that ``map`` applies."""
+    if node.name == "map" and node.args and isinstance(node.args[0], nodes.Const):
+        return str(node.args[0].value)
+    return node.name
 
 
 @once(1)

@@ -19,6 +19,7 @@ HostOptions = Callable[[str], Mapping[str, Any]]
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 MAX_HOPS = 8
+_SECTION = re.compile(r"\s*(host|match)[\s=]", re.IGNORECASE)
 _INCLUDE = re.compile(r"^\s*include[\s=]+(.+)$", re.IGNORECASE)
 
 
@@ -170,7 +171,7 @@ def _lines(path: Path, depth: int, section: str = "Host *") -> list[str]:
         return []
     lines: list[str] = []
     for line in text.splitlines():
-        if re.match(r"\s*(host|match)[\s=]", line, re.IGNORECASE):
+        if _SECTION.match(line):
             section = line
         match = _INCLUDE.match(line)
         if not match or depth > MAX_HOPS:
@@ -180,6 +181,8 @@ def _lines(path: Path, depth: int, section: str = "Host *") -> list[str]:
             pattern = Path(name).expanduser()
             base = Path("/" if pattern.is_absolute() else "~/.ssh").expanduser()
             for included in sorted(base.glob(str(pattern).lstrip("/"))):
-                # The included file's last section must not extend into this file.
-                lines += [*_lines(included, depth + 1, section), section]
+                included_lines = _lines(included, depth + 1, section)
+                lines += included_lines
+                if any(map(_SECTION.match, included_lines)):
+                    lines.append(section)  # ends the last section of the included file
     return lines

@@ -36,9 +36,9 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
     query = {
         "t": name,
         "dockerfile": dockerfile,
-        "buildargs": options["args"],
+        "buildargs": _texts(options["args"]),
         "cachefrom": options["cache_from"],
-        "labels": options["labels"],
+        "labels": _texts(options["labels"]),
         "networkmode": options["network"],
         "nocache": options["nocache"],
         "platform": options["platform"],
@@ -55,6 +55,10 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
         context.seek(0)
         headers = {"Content-Type": "application/x-tar"}
         read_progress(engine.waiting().request("POST", "/build", query, context, headers))
+
+
+def _texts(values: Any) -> Any:
+    return values and {str(key): str(value) for key, value in values.items()}
 
 
 def _write_context(file: Any, folder: str, dockerfile: str) -> None:

@@ -44,13 +44,14 @@ class Container:
     def converge(self) -> Dict[str, Any]:
         """Bring the container to the requested state, and return the module's result."""
         check_comparisons(self._args)
-        container = self._engine.find(self._path + "/json")
+        container = self._find()
         if self._args["state"] == "absent":
             if container:
                 self._remove(container)
                 self._changes["exists"] = (True, False)
             return self._result(None)
         require_support(self._engine, self._args, CONTAINER)
+        self._resolve_namespaces()
         image = self._ensure_image(container)
         if container and image and self._differs(container, image) and not self._update(container):
             self._remove(container)
@@ -60,6 +61,22 @@ class Container:
         else:
             self._converge_networks(container)
         return self._converge_state(container)
+
+    def _find(self) -> Optional[Dict[str, Any]]:
+        container: Optional[Dict[str, Any]] = self._engine.find(self._path + "/json")
+        name = self._args["name"].lstrip("/")
+        # The Engine also accepts the beginning of an ID, and a name such as "db" can be one.
+        if container and container["Name"] != "/" + name and not is_id(name):
+            return None
+        return container
+
+    def _resolve_namespaces(self) -> None:
+        """Replace container:NAME with container:ID, as the Engine does."""
+        for param in ("network_mode", "pid_mode", "ipc_mode"):
+            kind, _, name = (self._args[param] or "").partition(":")
+            other = kind == "container" and self._engine.find(f"/containers/{segment(name)}/json")
+            if other:
+                self._args[param] = f"container:{other['Id']}"
 
     def _ensure_image(self, container: Optional[Mapping[str, Any]]) -> Optional[Dict[str, Any]]:
         name, pull_policy = self._args["image"], self._args["pull"]
@@ -215,7 +232,7 @@ class Container:
             self._pause(bool(container and running and container["State"].get("Paused")))
             if requested == "healthy" and not self._task.check:
                 self._wait_healthy()
-        return self._result(self._engine.find(self._path + "/json"))
+        return self._result(self._find())
 
     def _pause(self, paused: bool) -> None:
         requested = self._args["paused"]

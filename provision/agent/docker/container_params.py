@@ -174,7 +174,7 @@ _GENERAL_PARAMS = (
         "comparisons",
         "How to compare parameters: name, or * for all others -> strict, ignore or "
         "allow_more_present (for lists and dicts). By default, values and commands are strict, and "
-        "other lists and dicts may contain more.",
+        "other lists and dicts may contain more. stop_timeout is ignored.",
         type="dict",
     ),
     Param("recreate", "Always recreate the container.", type="bool", default=False),

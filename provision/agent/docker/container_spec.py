@@ -103,6 +103,8 @@ def comparison(args: Mapping[str, Any], param: str, many: bool) -> str:
     """Return how a parameter is compared."""
     modes = {_ALIASES.get(name, name): mode for name, mode in (args["comparisons"] or {}).items()}
     default = MORE if many else STRICT
+    if param == "stop_timeout":  # tasks also use it only to stop a container
+        default = IGNORE
     return str(modes.get(param, modes.get("*", default)))
 
 

@@ -91,7 +91,11 @@ class _StoredData:
         versions = self._versions() if rolling else self._exact_match()
         newest = versions[-1] if versions else None
         if newest and not self._task.args["force"] and self._is_current(newest, labels):
-            return self._result(False, newest["ID"], newest["Spec"]["Name"])
+            result = self._result(False, newest["ID"], newest["Spec"]["Name"])
+            if HASH_LABEL not in (newest["Spec"].get("Labels") or {}):
+                problem = f"{self._kind} {self._name} was created by another client"
+                result["warnings"] = [f"{problem}; use force=true to replace it"]
+            return result
         name = self._name
         if rolling:
             number = _version_number(newest) + 1 if newest else 1
@@ -112,6 +116,8 @@ class _StoredData:
         if stored["Spec"].get("Templating") != self._extra.get("Templating"):
             return False
         current = dict(stored["Spec"].get("Labels") or {})
+        if HASH_LABEL not in current:
+            return True  # another client created it, so only force replaces it
         current.pop(VERSION_LABEL, None)
         if self._task.args["labels"] is None:
             return current.get(HASH_LABEL) == labels[HASH_LABEL]

@@ -207,7 +207,9 @@ def _steps(task: ModuleTask, upgrade: str, folder: str) -> List[List[str]]:
     args = task.args
     if args["deb"] and args["state"] != "present":
         raise task.fail("deb only supports state=present")
-    if args["name"] == ["*"] and args["state"] == "latest":
+    if "*" in (args["name"] or ()) and args["state"] == "latest":
+        if len(args["name"]) > 1:
+            raise task.fail("name=* cannot be used together with other packages")
         return [["upgrade", "--with-new-pkgs", *(["--auto-remove"] if args["autoremove"] else [])]]
     steps: List[List[str]] = []
     if upgrade != "no":

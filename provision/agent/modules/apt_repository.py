@@ -9,7 +9,7 @@ from typing import Any, Dict, List, NamedTuple
 
 from provision.agent import aptget, editing, files, permissions
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleTask
+from provision.agent.task import ModuleFailed, ModuleTask
 
 SPEC = Spec(
     name="apt_repository",
@@ -93,7 +93,13 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         return result
     _write(task, {path: after[path] for path in changed})
     if args["update_cache"]:
-        aptget.update(task, args["update_cache_retries"], args["update_cache_retry_max_delay"], 60)
+        try:
+            retries, max_delay = args["update_cache_retries"], args["update_cache_retry_max_delay"]
+            aptget.update(task, retries, max_delay, 60)
+        except ModuleFailed:
+            # A broken repository would make all later updates fail.
+            _write(task, {path: before.get(path, "") for path in changed})
+            raise
     return result
 
 

@@ -65,7 +65,7 @@ def run_command(
         "end": None,
         "delta": None,
     }
-    chdir = args["chdir"]
+    chdir = args["chdir"] or None
     if chdir is not None and not os.path.isdir(chdir):
         if not task.check:
             result["rc"] = None
@@ -79,7 +79,7 @@ def run_command(
         result["stdout"] = f"skipped, since {pattern} {finding}"
     elif task.check:
         result["msg"] = "Command would have run if not in check mode"
-        has_condition = args["creates"] is not None or args["removes"] is not None
+        has_condition = bool(args["creates"] or args["removes"])
         result["changed"] = has_condition
         if not has_condition:
             result.update(skipped=True, failed=False)
@@ -96,7 +96,7 @@ def run_command(
 def _skip_reason(args: Dict[str, Any], chdir: Optional[str]) -> Optional[Tuple[str, str]]:
     for name, skip_if_exists in (("creates", True), ("removes", False)):
         pattern = args[name]
-        if pattern is None:
+        if not pattern:
             continue
         exists = bool(glob.glob(os.path.join(chdir or "", pattern)))
         if exists == skip_if_exists:
@@ -170,11 +170,17 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     original = words
     if args["expand_argument_vars"]:
         environment = dict(os.environ, **task.env)
-        words = [os.path.expanduser(_expand(word, environment)) for word in words]
+        words = [_expand_home(_expand(word, environment), environment) for word in words]
     result = run_command(task, words, None, original)
     if args["executable"]:
         result["warnings"] = ["command: 'executable' is no longer supported; use the shell module"]
     return result
+
+
+def _expand_home(word: str, env: Dict[str, str]) -> str:
+    if word.partition("/")[0] == "~" and "HOME" in env:
+        return env["HOME"] + word[1:]
+    return os.path.expanduser(word)
 
 
 def _expand(word: str, env: Dict[str, str]) -> str:

@@ -297,17 +297,23 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
     return dict(result, **file_info.describe(dest))
 
 
+def _copy_link(task: ModuleTask, src: str, dest: str) -> bool:
+    target = os.readlink(src)
+    if os.path.islink(dest) and os.readlink(dest) == target:
+        return False
+    if os.path.isdir(dest) and not os.path.islink(dest):
+        raise task.fail(f"cannot replace the directory {dest} with a link")
+    if not task.check:
+        with safe_path.pinned_name(dest) as name:
+            if os.path.lexists(name):
+                os.unlink(name)
+            os.symlink(target, name)
+    return True
+
+
 def _copy_entry(task: ModuleTask, src: str, dest: str) -> bool:
     if os.path.islink(src) and not (task.args["local_follow"] and os.path.isfile(src)):
-        target = os.readlink(src)
-        if os.path.islink(dest) and os.readlink(dest) == target:
-            return False
-        if not task.check:
-            with safe_path.pinned_name(dest) as name:
-                if os.path.lexists(name):
-                    os.unlink(name)
-                os.symlink(target, name)
-        return True
+        return _copy_link(task, src, dest)
     if not os.path.isfile(src):
         return False
     args = dict(task.args)

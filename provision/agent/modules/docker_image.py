@@ -79,6 +79,8 @@ SPEC = Spec(
 
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
+    if "@" not in args["name"] and not is_id(args["name"]):
+        args["tag"] = split_name(args["name"], args["tag"])[1]  # also the default for repository
     image = find_image(engine, args["name"], args["tag"])
     if args["state"] == "absent":
         return _absent(task, engine, image)

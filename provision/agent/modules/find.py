@@ -25,7 +25,14 @@ SPEC = Spec(
             required=True,
             aliases=("name", "path"),
         ),
-        Param("patterns", "Names to include.", type="list", elements="str", aliases=("pattern",)),
+        Param(
+            "patterns",
+            "Names to include.",
+            type="list",
+            elements="str",
+            aliases=("pattern",),
+            keep_empty=True,
+        ),
         Param("excludes", "Names to exclude.", type="list", elements="str", aliases=("exclude",)),
         Param("use_regex", "Names are regular expressions, not globs.", type="bool", default=False),
         Param(

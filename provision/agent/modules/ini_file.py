@@ -81,7 +81,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     conditions = [
         (required["option"], _values(required)) for required in args["section_has_values"] or []
     ]
-    section = document.find(args["section"], conditions)
+    section = document.find((args["section"] or "").strip() or None, conditions)
     if args["state"] == "present":
         msg = _present(task, document, section, conditions, values)
     else:
@@ -183,7 +183,7 @@ class Document:
         for line in lines:
             header = _HEADER.match(line)
             if header:
-                self.sections.append(Section(header.group(1), line))
+                self.sections.append(Section(header.group(1).strip(), line))
             else:
                 self.sections[-1].lines.append(line)
 

@@ -72,10 +72,12 @@ def _section(task: ModuleTask, text: str) -> "tuple[Optional[int], Optional[int]
                 return None, None
             start = match.end()
         if before:
-            match = re.compile(before, re.DOTALL).search(text, start)
-            if not match:
+            starts = [
+                match.start() for match in re.compile(before, re.DOTALL).finditer(text, start)
+            ]
+            if not starts:
                 return None, None
-            stop = match.start()
+            stop = starts[0] if after else starts[-1]  # as in Ansible
     except re.error as error:
         raise task.fail(f"after or before is not a regular expression: {error}") from None
     return start, stop

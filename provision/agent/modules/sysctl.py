@@ -41,6 +41,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     before = files.read_bytes(path).decode() if os.path.exists(path) else ""
     after = _edit(before, args["name"], value)
     result: Dict[str, Any] = {"changed": after != before, "name": args["name"], "value": value}
+    needs_reload = after != before
     if task.diff and after != before:
         result["diff"] = files.content_diff(path, before.encode(), after.encode())
     if after != before and not task.check:
@@ -48,7 +49,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         files.replace(path, after.encode())
     if value is not None and args["sysctl_set"] and _set(task, args["name"], value):
         result["changed"] = True
-    if after != before and args["reload"] and not task.check:
+    if value is not None and args["reload"] and _kernel_value(args["name"]) not in (value, None):
+        result["changed"] = needs_reload = True
+    if needs_reload and args["reload"] and not task.check:
         _reload(task, path)
     return result
 
@@ -83,8 +86,21 @@ def _edit(text: str, name: str, value: Optional[str]) -> str:
     return "".join(new_lines)
 
 
+def _proc_path(name: str) -> str:
+    return "/proc/sys/" + (name if "/" in name else name.replace(".", "/"))
+
+
+def _kernel_value(name: str) -> Optional[str]:
+    """Return the value that the kernel uses, or None if it cannot be read."""
+    try:
+        with open(_proc_path(name)) as file:
+            return _normalize_value(file.read())
+    except OSError:
+        return None
+
+
 def _set(task: ModuleTask, name: str, value: str) -> bool:
-    path = "/proc/sys/" + (name if "/" in name else name.replace(".", "/"))
+    path = _proc_path(name)
     try:
         with open(path) as file:
             if _normalize_value(file.read()) == value:

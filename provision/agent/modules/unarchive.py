@@ -259,7 +259,9 @@ def member_differs(member: Member, path: str, options: Options, dest: str) -> bo
         return True
     if member.kind == "directory":
         # As in tar, a link to a directory counts as the directory.
-        return not os.path.isdir(path) or _attributes_differ(member, path, info, options)
+        if not os.path.isdir(path):
+            return True
+        return not stat.S_ISLNK(info.st_mode) and _attributes_differ(member, path, info, options)
     if member.kind == "link":
         if not stat.S_ISLNK(info.st_mode) or os.readlink(path) != member.target:
             return True
@@ -307,7 +309,7 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
             safe_path.make_directories(path)
             with safe_path.pinned(path) as pinned:
                 _set_permissions(member, pinned, options)
-        else:
+        elif not os.path.islink(path):  # a link may lead out of the destination
             permissions.apply(path, options.args, False)
         return
     if os.path.isdir(path) and not os.path.islink(path):

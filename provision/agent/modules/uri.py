@@ -115,13 +115,16 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         response = http.send(task, request)
         content = http.read(response)
     except http_request.HttpError as error:
-        raise task.fail(
-            f"Status code was -1 and not {args['status_code']}: Request failed: {error}",
-            status=-1,
-            url=http_request.without_password(args["url"]),
-            elapsed=int(time.monotonic() - start),
-            redirected=False,
-        ) from None
+        details: Dict[str, Any] = {
+            "status": -1,
+            "url": http_request.without_password(args["url"]),
+            "elapsed": int(time.monotonic() - start),
+            "redirected": False,
+        }
+        if -1 in args["status_code"]:
+            return dict(details, changed=False, msg=f"Request failed: {error}")
+        message = f"Status code was -1 and not {args['status_code']}: Request failed: {error}"
+        raise task.fail(message, **details) from None
     result = _result(response, content)
     result["elapsed"] = int(time.monotonic() - start)
     result["redirected"] = response.url != http_request.without_password(args["url"])

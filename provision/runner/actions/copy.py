@@ -40,7 +40,7 @@ def run(context: TaskContext) -> Result:
     name = str(args["src"])
     path = find(context.search(), "files", name, at=context.task.at, directory=None)
     if path.is_dir():
-        return _copy_folder(context, path, only_content=name.endswith("/"))
+        return _copy_folder(context, path, only_content=name.rpartition("/")[2] in ("", "."))
     return send(context, _content(context, path), path)
 
 
@@ -61,6 +61,8 @@ def send(
         TaskFailed: The content does not match the task's ``checksum``.
     """
     args = context.args if args is None else args
+    if not args["dest"]:
+        raise TaskFailed("dest is empty", at=context.task.at)
     call_args = {
         **_common_args(args),
         **_file_args(context, content, source, args),
@@ -166,6 +168,12 @@ def _send_tree(context: TaskContext, tree: Tree, destination: str) -> Iterator[R
             ]
             yield from pipeline.call("copy", *_small_files_args(context, files))
         elif step.kind == "folder":
+            # As in Ansible, an existing destination such as /etc keeps its owner and mode.
+            has_attributes = any(
+                folder_args[name] is not None for name in ("mode", "owner", "group")
+            )
+            if not step.below and has_attributes and context.exists(destination):
+                continue
             yield from pipeline.call("file", {**folder_args, "path": path_on_node(step)})
         elif step.kind == "link":
             yield from pipeline.call("file", _link_args(context, step.path, path_on_node(step)))

@@ -66,7 +66,8 @@ def _in_directory(context: TaskContext) -> list[Path]:
     ignore_patterns = [re.compile(str(pattern)) for pattern in args["ignore_files"] or ()]
     files: list[Path] = []
     tree = os.walk(folder, followlinks=True)
-    for path in sorted(Path(parent, name) for parent, _, names in tree for name in names):
+    # As in Ansible, a folder's own files come before those of its subfolders.
+    for path in (Path(parent, name) for parent, _, names in sorted(tree) for name in sorted(names)):
         parts = path.relative_to(folder).parts
         if path.name.startswith("."):
             continue

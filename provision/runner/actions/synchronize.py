@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from provision.agent.spec import Param, Spec
+from provision.errors import TaskFailed
 from provision.playbook.model import Settings
 from provision.runner.connections import resolver
 from provision.runner.connections.resolver import Connection
@@ -33,6 +34,8 @@ _PARTS_OF_ARCHIVE = ("recursive", "links", "perms", "times", "owner", "group")
 
 def run(context: TaskContext) -> Result:
     args = context.args
+    if not args["src"] or not args["dest"]:
+        raise TaskFailed("src and dest must not be empty", at=context.task.at)
     pushes = args["mode"] == "push"
     delegated = bool(context.task.settings.delegate_to)
     on_node = delegated and context.connection.target.connection != "local"
@@ -127,7 +130,7 @@ def _local(context: TaskContext, path: str, must_exist: bool) -> str:
     """Return the full path of a file or folder on this machine."""
     if ":" in path or Path(path).is_absolute():
         return path
-    ending = "/" if path.endswith("/") else ""
+    ending = "/" if path.rpartition("/")[2] in ("", ".") else ""
     if must_exist:
         return (
             str(find(context.search(), "files", path, at=context.task.at, directory=None)) + ending

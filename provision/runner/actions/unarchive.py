@@ -10,7 +10,7 @@ from provision.runner.outcome import Result
 
 def run(context: TaskContext) -> Result:
     args = context.args
-    if args["creates"] is not None and context.exists(args["creates"]):
+    if args["creates"] and context.exists(args["creates"]):
         return {
             "changed": False,
             "skipped": True,

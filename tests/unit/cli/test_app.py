@@ -11,7 +11,9 @@ import pytest
 
 from provision.cli.app import run, wrap_lines
 from provision.cli.variables import parse_extra_vars
+from provision.cli.vault_passwords import vault_from
 from provision.errors import DataError, UsageError
+from provision.inventory import Vault
 
 
 @pytest.fixture(autouse=True)
@@ -128,7 +130,7 @@ def test_play_starts_to_connect_before_it_imports_jinja(tmp_path: Path) -> None:
     (tmp_path / "site.yml").write_text("- hosts: all\n")
     python = [sys.executable, "-X", "importtime"]
     result = subprocess.run(
-        [*python, "-m", "provision", "play", "-c", "local", "-i", "a,", "site.yml"],
+        [*python, "-m", "provision", "play", "-c", "local", "-i", "a,", "-e", "b=1", "site.yml"],
         cwd=tmp_path,
         env={"HOME": str(tmp_path), "PATH": os.environ["PATH"]},
         capture_output=True,
@@ -136,3 +138,18 @@ def test_play_starts_to_connect_before_it_imports_jinja(tmp_path: Path) -> None:
         check=True,
     )
     assert result.stderr.index("provision.transport.ssh") < result.stderr.index("jinja2")
+
+
+@pytest.mark.parametrize("text", [r"Xy\9k", '["a","b"]', "{{ other }}", "", "a=b"])
+def test_extra_variables_keep_their_text(text: str) -> None:
+    assert parse_extra_vars((f"x={text} y='1 2'",)) == {"x": text, "y": "1 2"}
+
+
+def test_all_vault_passwords_without_an_id_are_tried(tmp_path: Path) -> None:
+    files = [tmp_path / "one", tmp_path / "two"]
+    for file in files:
+        file.write_text(file.name)
+    vault = vault_from(tuple(map(str, files)), (), ask_vault_pass=False)
+    assert vault is not None
+    for file in files:
+        assert vault.decrypt(Vault({"default": file.name}).encrypt("x")) == "x"

@@ -95,3 +95,17 @@ def test_a_setting_can_list_no_inventories(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ANSIBLE_INVENTORY", ",")
     assert run(["inventory", "--graph", "-i", "a,"]) == 0
+
+
+@pytest.mark.parametrize("command", ["inventory --host a", "explain a port"])
+def test_variables_in_the_current_folder_apply_without_a_playbook(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    command: str,
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("group_vars").mkdir()
+    Path("group_vars/all.yml").write_text("port: 8080")
+    assert run([*command.split(), "-i", "a,"]) == 0
+    assert "8080" in capsys.readouterr().out

@@ -79,5 +79,6 @@ def test_plain_templates_are_split_into_parts(template: str, parts: Any) -> None
 def test_templates_that_can_use_any_variable_have_unknown_names() -> None:
     assert names_in("{{ vars.x }}/a") is None
     assert names_in("{{ 9 | ansible.builtin.random }}") is None
+    assert names_in("{{ [9] | map('random') }}") is None
     assert names_in("{{ vars.x | upper }}/a") is None
     assert names_in("{{ x.vars }}/{{ y }}") == frozenset({"x", "y"})

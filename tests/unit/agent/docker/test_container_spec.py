@@ -6,7 +6,7 @@ from provision.agent.docker.api_versions import CONTAINER, SERVICE, require_supp
 from provision.agent.docker.container_spec import body, differences, ports
 from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_container
-from provision.agent.task import ModuleFailed
+from provision.agent.task import ModuleFailed, ModuleTask
 
 
 def arguments(**args):
@@ -115,3 +115,27 @@ def test_settings_that_the_engine_would_ignore_are_refused(version, given, refus
 
 def test_a_network_without_options_sets_no_address():
     require_support(Engine(api_version="1.41"), {"networks": ["front"]}, SERVICE)
+
+
+def planned_actions(fake, name, container, **args):
+    state = {"Image": "sha256:1", "State": {"Running": True}, "NetworkSettings": {"Networks": {}}}
+    fake.answers["GET", f"/containers/{name}/json"] = (200, {**state, **container})
+    args = arguments(name=name, image=None, docker_host=fake.host, **args)
+    return docker_container.run(ModuleTask(args, True, False, b""))["actions"]
+
+
+def test_stop_timeout_does_not_recreate_a_container(fake):
+    container = {"Id": "1", "Name": "/c", **inspected(volumes=["data:/data"])}
+    actions = planned_actions(fake, "c", container, state="stopped", stop_timeout=30)
+    assert actions == ["Stopped container c"]
+
+
+def test_a_name_is_not_the_beginning_of_an_id(fake):
+    container = {"Id": "db" + "0" * 62, "Name": "/web", **inspected()}
+    assert planned_actions(fake, "db", container, state="absent") == []
+
+
+def test_a_shared_namespace_is_compared_by_id(fake):
+    fake.answers["GET", "/containers/vpn/json"] = (200, {"Id": "2"})
+    container = {"Id": "1", "Name": "/c", **inspected(network_mode="container:2")}
+    assert planned_actions(fake, "c", container, network_mode="container:vpn") == []

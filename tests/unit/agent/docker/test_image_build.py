@@ -10,7 +10,8 @@ import pytest
 
 from provision.agent.docker.build import build
 from provision.agent.engine_api import Engine
-from provision.agent.task import ModuleFailed
+from provision.agent.modules import docker_image
+from provision.agent.task import ModuleFailed, ModuleTask
 from tests.unit.agent.docker.fake_engine import FakeEngine
 
 DEFAULTS = dict.fromkeys(("args", "cache_from", "labels", "network", "platform", "target"))
@@ -64,3 +65,17 @@ def test_options_reach_the_engine(fake: FakeEngine, folder: Path) -> None:
 def test_a_dockerfile_outside_the_folder_is_refused(fake: FakeEngine, folder: Path) -> None:
     with pytest.raises(ModuleFailed, match="must be inside"):
         _build(fake, folder, dockerfile="../Dockerfile")
+
+
+def test_numbers_are_sent_as_text(fake: FakeEngine, folder: Path) -> None:
+    _build(fake, folder, args={"port": 8080}, labels={"build": 7})
+    query = fake.requests[-1][3]
+    assert (query["buildargs"], query["labels"]) == ('{"port": "8080"}', '{"build": "7"}')
+
+
+def test_repository_gets_the_tag_in_the_name(fake: FakeEngine) -> None:
+    fake.answers["GET", "/images/app:rc1/json"] = (200, {"Id": "sha256:1"})
+    args = {"name": "app:rc1", "repository": "r.io/app", "push": True, "source": "local"}
+    validated = docker_image.SPEC.validate({**args, "docker_host": fake.host})
+    task = ModuleTask(validated, True, False, b"")
+    assert docker_image.run(task)["actions"][-1] == "Pushed image r.io/app:rc1"

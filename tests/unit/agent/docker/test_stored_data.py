@@ -7,7 +7,7 @@ import hashlib
 import pytest
 
 from provision.agent.docker import stored_data
-from provision.agent.modules import docker_config
+from provision.agent.modules import docker_config, docker_secret
 from provision.agent.task import ModuleTask
 
 
@@ -29,3 +29,12 @@ def test_versions_of_a_longer_name_are_not_removed(fake, monkeypatch):
     args = {"name": "app", "state": "absent", "rolling_versions": True, "docker_host": fake.host}
     task = ModuleTask(docker_config.SPEC.validate(args), True, False, b"")
     assert not docker_config.run(task)["changed"]
+
+
+def test_only_force_replaces_a_secret_of_another_client(fake, monkeypatch):
+    fake.answers["GET", "/secrets/s"] = (200, {"ID": "1", "Spec": {"Name": "s"}})
+    monkeypatch.setattr(stored_data, "require_manager", lambda engine: None)
+    for force in (False, True):
+        args = {"name": "s", "data": "x", "force": force, "docker_host": fake.host}
+        task = ModuleTask(docker_secret.SPEC.validate(args), True, False, b"")
+        assert docker_secret.run(task)["changed"] == force

@@ -65,3 +65,7 @@ def test_stdin_and_newlines_can_be_configured(call: Any) -> None:
 def test_shell_can_use_another_program(call: Any) -> None:
     result = call("shell", cmd="echo ${BASH_VERSION:+yes}", executable="/bin/bash")
     assert result["stdout"] == "yes"
+
+
+def test_empty_conditions_are_ignored(call: Any, tmp_path: Path) -> None:
+    assert call("command", cmd="true", chdir=str(tmp_path), creates="", removes="")["changed"]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import struct
 from pathlib import Path
 from typing import Any
 
@@ -156,3 +158,20 @@ def test_a_cron_job_can_end_with_a_newline(call: Any, tmp_path: Path) -> None:
     path = tmp_path / "jobs"
     call("cron", name="greet", job="echo hi\n", user="root", cron_file=str(path))
     assert path.read_text().endswith(" root echo hi\n")
+
+
+def test_an_edited_file_keeps_its_acl(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "file"
+    path.touch()
+    # user::rw-, user:0:rw-, group::---, mask::rw-, other::---
+    acl = struct.pack("<I" + "HHi" * 5, 2, 1, 6, -1, 2, 6, 0, 4, 0, -1, 16, 6, -1, 32, 0, -1)
+    os.setxattr(path, "system.posix_acl_access", acl)
+    call("lineinfile", path=str(path), line="x")
+    assert os.getxattr(path, "system.posix_acl_access") == acl
+
+
+def test_before_alone_ends_at_its_last_match(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "file"
+    path.write_text("x END x END x")
+    call("replace", path=str(path), regexp="x", replace="y", before="END")
+    assert path.read_text() == "y END y END x"

@@ -361,3 +361,8 @@ def test_a_copy_of_a_folder_on_the_node_keeps_links_and_private_folders(
     assert (copy / "current").readlink() == Path("private")
     assert mode_of(copy / "private") == 0o700
     assert not call("copy", **args)["changed"]
+
+
+def test_an_empty_pattern_matches_nothing(call: Any, tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+    assert call("find", paths=str(tmp_path), patterns="")["matched"] == 0

@@ -122,3 +122,9 @@ def test_errors_contain_the_output_of_git(call: Any, source: Path, tmp_path: Pat
     assert "does not exist" in missing_repo["msg"]
     unsigned = call("git", repo=str(source), dest=str(tmp_path / "u"), verify_commit=True)
     assert "signature" in unsigned["msg"]
+
+
+def test_an_error_hides_the_password_in_the_url(call: Any, tmp_path: Path) -> None:
+    result = call("git", repo="http://me:SECRET@127.0.0.1:1/r", dest=str(tmp_path / "clone"))
+    assert result["failed"]
+    assert "SECRET" not in str(result)

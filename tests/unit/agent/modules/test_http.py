@@ -227,3 +227,8 @@ def test_requests_and_downloads_report_their_progress(
     )
     get_url.run(ModuleTask(args, emit=updates.append))
     assert updates == [f"GET {server}/file.bin\n", f"0.0 of 0.0 MB of {server}/file.bin\n"]
+
+
+def test_a_missing_response_can_be_expected(call: Any) -> None:
+    result = call("uri", url="http://127.0.0.1:1/", status_code=[200, -1])
+    assert (result["status"], result.get("failed")) == (-1, None)

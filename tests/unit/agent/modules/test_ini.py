@@ -113,3 +113,10 @@ def test_a_section_header_can_have_a_comment(call: Any, tmp_path: Path) -> None:
     path.write_text("[a]\nx = 1\n[b] ; production\nx = 2\n")
     call("ini_file", path=str(path), section="a", state="absent")
     assert path.read_text() == "[b] ; production\nx = 2\n"
+
+
+@pytest.mark.parametrize("section", ["", "req"])
+def test_a_section_can_be_empty_or_have_spaces(call: Any, tmp_path: Path, section: str) -> None:
+    path = tmp_path / "file.ini"
+    path.write_text("a = 1\n[ req ]\na = 1\n")
+    assert not call("ini_file", path=str(path), section=section, option="a", value="1")["changed"]

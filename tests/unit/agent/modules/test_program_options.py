@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from provision.agent import apt_plan, selinux
-from provision.agent.modules import apt
+from provision.agent import apt_plan, selinux, systemd
+from provision.agent.modules import apt, apt_repository
 from provision.agent.task import ModuleTask
 
 
@@ -60,3 +61,35 @@ def test_apt_upgrades_only_installed_packages_for_a_star(call: Any, words: list[
 def test_apt_does_not_install_a_file_with_state_absent(call: Any, words: list[str]) -> None:
     assert call("apt", deb="/a.deb", state="absent")["msg"] == "deb only supports state=present"
     assert words == []
+
+
+def test_a_repository_is_removed_again_if_the_update_fails(
+    call: Any, words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(apt_repository, "_SOURCES_FOLDER", str(tmp_path))
+    assert call("apt_repository", repo="deb http://x/ s main", update_cache_retries=1)["failed"]
+    assert "update" in words
+    assert not list(tmp_path.iterdir())
+
+
+def test_apt_refuses_a_star_among_other_names(call: Any, words: list[str]) -> None:
+    assert "together with" in call("apt", name=["*", "curl"], state="latest", check=True)["msg"]
+
+
+def test_an_indirect_unit_can_be_enabled(monkeypatch: pytest.MonkeyPatch) -> None:
+    status = {"LoadState": "loaded", "UnitFileState": "indirect"}
+    monkeypatch.setattr(systemd.Systemd, "show", lambda *arguments: status)
+    assert systemd.converge(ModuleTask({}, check=True), "a", None, True)["changed"]
+
+
+def test_systemctl_finds_the_bus_of_a_user_after_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("XDG_RUNTIME_DIR", raising=False)
+    assert systemd.Systemd(ModuleTask({}), "user").env["XDG_RUNTIME_DIR"].startswith("/run/user/")
+
+
+def test_sysctl_reloads_a_value_that_only_the_file_has(call: Any, tmp_path: Path) -> None:
+    file = tmp_path / "sysctl.conf"
+    for value, differs in (("Linux", False), ("Other", True)):
+        file.write_text(f"kernel.ostype={value}\n")
+        args = {"name": "kernel.ostype", "value": value, "sysctl_file": str(file)}
+        assert call("sysctl", check=True, **args)["changed"] is differs

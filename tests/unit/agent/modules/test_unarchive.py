@@ -155,3 +155,20 @@ def test_a_tar_archive_can_end_with_a_zip_file(call: Any, tmp_path: Path) -> Non
         archive.writestr("Main.class", "")
     unpack(call, tmp_path, tar([("app.jar", jar.getvalue())], "w"))
     assert [path.name for path in tmp_path.iterdir()] == ["app.jar"]
+
+
+def test_the_mode_is_not_set_through_a_link(call: Any, tmp_path: Path) -> None:
+    outside, dest = tmp_path / "outside", tmp_path / "dest"
+    outside.mkdir(mode=0o700)
+    dest.mkdir()
+    link = {"type": tarfile.SYMTYPE, "linkname": str(outside)}
+    unpack(call, dest, tar([("x", link), ("x", {"type": tarfile.DIRTYPE})]), mode="0755")
+    assert outside.stat().st_mode & 0o777 == 0o700
+
+
+def test_a_zip_archive_can_begin_with_a_script(call: Any, tmp_path: Path) -> None:
+    jar = io.BytesIO()
+    with zipfile.ZipFile(jar, "w") as archive:
+        archive.writestr("Main.class", "")
+    unpack(call, tmp_path, b"#!/bin/sh\n" + jar.getvalue())
+    assert [path.name for path in tmp_path.iterdir()] == ["Main.class"]

@@ -452,3 +452,24 @@ def test_wait_for_connection_fails_after_its_timeout(project: Project) -> None:
     (result,) = project.tasks(task, "a", sessions=LocalSessions(refuse)).results("a")
     assert result["failed"]
     assert "unreachable" not in result
+
+
+def test_copy_keeps_the_mode_of_an_existing_destination(project: Project, tmp_path: Path) -> None:
+    project.write("files/folder/sub/file", "")
+    dest = tmp_path / "dest"
+    dest.mkdir()
+    dest.chmod(0o755)
+    project.tasks(f"- copy: {{src: folder/., dest: {dest}, directory_mode: '0700'}}", "a")
+    assert [path.stat().st_mode & 0o777 for path in (dest, dest / "sub")] == [0o755, 0o700]
+
+
+def test_synchronize_refuses_an_empty_destination(project: Project) -> None:
+    (result,) = project.tasks("- synchronize: {src: a, dest: ''}", "a", check=True).results("a")
+    assert result["msg"] == "src and dest must not be empty"
+
+
+def test_include_vars_reads_subfolders_last(project: Project) -> None:
+    project.write("vars/all/vars.yml", "stage: base")
+    project.write("vars/all/production/vars.yml", "stage: production")
+    run = project.tasks("- include_vars: {dir: all}\n- debug: {msg: '{{ stage }}'}", "a")
+    assert run.messages("a") == ["production"]
