@@ -106,7 +106,7 @@ def files_on_node(
         mapfile -d "" files < <(
             find / -path /proc -prune -o -path /sys -prune -o -type f -newerct @{since} -print0
         )
-        printf "%s\\n" "$secrets" | runuser -u {user} -- grep -aoFH -f - "${{files[@]}}"
+        printf "%s\\n" "$secrets" | runuser -u {user} -- grep -aoFH -D skip -f - "${{files[@]}}"
         runuser -u {user} -- journalctl --all --output=export |
             grep -aoF --with-filename --label=journal -f <(printf "%s\\n" "$secrets")
     """

@@ -242,6 +242,16 @@ def test_a_new_cluster_restores_the_snapshot_of_another(lab: CommandLine) -> Non
     assert_consul_is_healthy(lab)
 
 
+def test_bootstrap_repairs_an_agent_that_others_list_as_leaving(lab: CommandLine) -> None:
+    """An agent contradicts its removal only if the gossip about it arrives."""
+    rule = "INPUT -p udp --dport 8301 -j DROP"
+    lab.on(3, f"iptables -w -I {rule}")
+    lab.run("consul", "force-leave", lab.node(3))
+    lab.on(3, f"sleep 3; iptables -w -D {rule}")
+    lab.run("bootstrap", "consul")
+    assert "leaving" not in lab.run("consul", "members").stdout
+
+
 def test_a_lost_quorum_is_recovered_only_after_confirmation(lab: CommandLine) -> None:
     refused = lab.run("recover", "consul", "--yes", expect=2)
     assert "Consul has a quorum" in refused.stderr

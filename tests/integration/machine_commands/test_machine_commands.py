@@ -279,7 +279,7 @@ def test_machines_stop_start_and_restart(cli: Cli) -> None:
 def test_start_replaces_the_certificate_when_the_address_changes(cli: Cli) -> None:
     """Recreate the machine's network with other addresses, and then with the original ones."""
     original = cli.machine("ip", cli.second).rpartition(".")[0]
-    for prefix in ("192.168.250", original):
+    for prefix in ("192.168.125", original):  # provision gives no cluster the first one
         cli.machine("stop", cli.second)
         recreate_network(cli.second, f"{prefix}.0/24")
         assert "new certificate" in cli.machine("start", cli.second)

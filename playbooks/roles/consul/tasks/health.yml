@@ -1,4 +1,29 @@
 ---
+# An agent that missed the announcement of its own removal runs on, while others list it as leaving (status 2). Only a
+# join of its own corrects this.
+- name: List the members that each server sees
+  ansible.builtin.uri:
+    url: http://127.0.0.1:8500/v1/agent/members
+    headers: "{{ consul_headers }}"
+    timeout: 10
+  register: consul_own_view
+  failed_when: false
+  when:
+    - consul_is_server
+    - consul_running | length > 0
+
+- name: Join the servers that list this agent as leaving
+  ansible.builtin.uri:
+    url: http://127.0.0.1:8500/v1/agent/join/{{ hostvars[item].consul_status.address }}
+    method: PUT
+    headers: "{{ consul_headers }}"
+    timeout: 30
+  loop: "{{ groups['consul_servers'] | intersect(ansible_play_hosts) }}"
+  vars:
+    consul_leaving: "{{ hostvars[item].consul_own_view.json | default([]) | selectattr('Status', 'equalto', 2) }}"
+  when: inventory_hostname in consul_leaving | map(attribute='Name')
+  changed_when: true
+
 # Autopilot answers 429 while the cluster is not healthy. Its first report comes 2 seconds after an election. A new
 # cluster skips this wait, because its servers are voters from the start.
 - name: Wait until every server is a healthy voter
@@ -16,7 +41,7 @@
   run_once: true
   when: consul_running | length > 0
 
-- name: List the members that the servers see
+- name: List the members that the first server sees
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/members
     headers: "{{ consul_headers }}"
