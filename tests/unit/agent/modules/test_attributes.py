@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from pathlib import Path
 from typing import Any
@@ -53,7 +54,8 @@ def contexts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, bytes
     monkeypatch.setattr(selinux, "ENFORCE_FILE", str(enforce))
 
     def get(path: str, name: str, *, follow_symlinks: bool = True) -> bytes:
-        assert name == "security.selinux"
+        if name != "security.selinux":
+            raise OSError(errno.ENODATA, "No data available")
         return contexts_by_path.get(os.path.realpath(path), b"system_u:object_r:tmp_t:s0\0")
 
     def put(path: str, name: str, value: bytes, *, follow_symlinks: bool = True) -> None:
