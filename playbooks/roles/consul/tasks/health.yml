@@ -12,6 +12,7 @@
     - consul_is_server
     - consul_running | length > 0
 
+# A new server rejects tokens until it has caught up. If the join fails, the next task reports the unhealthy cluster.
 - name: Join the servers that list this agent as leaving
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/join/{{ hostvars[item].consul_status.address }}
@@ -22,7 +23,12 @@
   vars:
     consul_leaving: "{{ hostvars[item].consul_own_view.json | default([]) | selectattr('Status', 'equalto', 2) }}"
   when: inventory_hostname in consul_leaving | map(attribute='Name')
-  changed_when: true
+  register: consul_rejoined
+  until: consul_rejoined.status == 200 or consul_rejoined.attempts >= 15
+  retries: 15
+  delay: 1
+  changed_when: consul_rejoined.status == 200
+  failed_when: false
 
 # Autopilot answers 429 while the cluster is not healthy. Its first report comes 2 seconds after an election. A new
 # cluster skips this wait, because its servers are voters from the start.
