@@ -24,10 +24,10 @@
     consul_leaving: "{{ hostvars[item].consul_own_view.json | default([]) | selectattr('Status', 'equalto', 2) }}"
   when: inventory_hostname in consul_leaving | map(attribute='Name')
   register: consul_rejoined
-  until: consul_rejoined.status == 200 or consul_rejoined.attempts >= 15
+  until: consul_rejoined.status | default(0) == 200 or consul_rejoined.attempts >= 15
   retries: 15
   delay: 1
-  changed_when: consul_rejoined.status == 200
+  changed_when: consul_rejoined.status | default(0) == 200
   failed_when: false
 
 # Autopilot answers 429 while the cluster is not healthy. Its first report comes 2 seconds after an election. A new
