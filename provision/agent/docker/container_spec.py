@@ -103,7 +103,7 @@ def comparison(args: Mapping[str, Any], param: str, many: bool) -> str:
     """Return how a parameter is compared."""
     modes = {_ALIASES.get(name, name): mode for name, mode in (args["comparisons"] or {}).items()}
     default = MORE if many else STRICT
-    if param == "stop_timeout":  # tasks also use it only to stop a container
+    if param == "stop_timeout":  # a task may set it only to stop the container
         default = IGNORE
     return str(modes.get(param, modes.get("*", default)))
 

@@ -285,7 +285,7 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
             if not task.check:
                 permissions.make_directories(task, target)
                 if task.args["directory_mode"] is None:
-                    mode = os.stat(folder).st_mode & 0o777 | 0o700  # its content follows
+                    mode = os.stat(folder).st_mode & 0o777 | 0o700  # writable for the copy
                     permissions.apply(target, dict(task.args, mode=mode), False)
         # os.walk lists links to directories as directories, but does not descend into them.
         links = [name for name in directories if os.path.islink(os.path.join(folder, name))]

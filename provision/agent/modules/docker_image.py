@@ -80,7 +80,8 @@ SPEC = Spec(
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
     if "@" not in args["name"] and not is_id(args["name"]):
-        args["tag"] = split_name(args["name"], args["tag"])[1]  # also the default for repository
+        # A tag in the name is also the default tag of repository.
+        args["tag"] = split_name(args["name"], args["tag"])[1]
     image = find_image(engine, args["name"], args["tag"])
     if args["state"] == "absent":
         return _absent(task, engine, image)

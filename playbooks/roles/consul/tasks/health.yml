@@ -1,6 +1,6 @@
 ---
-# An agent that missed the announcement of its own removal runs on, while others list it as leaving (status 2). Only a
-# join of its own corrects this.
+# If an agent misses the gossip about its own removal, it keeps running while others list it as leaving (status 2).
+# The agent has to join again to correct this.
 - name: List the members that each server sees
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/agent/members

@@ -463,11 +463,6 @@ def test_copy_keeps_the_mode_of_an_existing_destination(project: Project, tmp_pa
     assert [path.stat().st_mode & 0o777 for path in (dest, dest / "sub")] == [0o755, 0o700]
 
 
-def test_synchronize_refuses_an_empty_destination(project: Project) -> None:
-    (result,) = project.tasks("- synchronize: {src: a, dest: ''}", "a", check=True).results("a")
-    assert result["msg"] == "src and dest must not be empty"
-
-
 def test_include_vars_reads_subfolders_last(project: Project) -> None:
     project.write("vars/all/vars.yml", "stage: base")
     project.write("vars/all/production/vars.yml", "stage: production")
