@@ -43,7 +43,7 @@ def checksum(root: str) -> str:
     for folder, _, files in os.walk(root):
         names += [os.path.join(folder, name) for name in files if name.endswith(".py")]
     for name in sorted(name[len(root) + 1 :] for name in names):
-        with open(os.path.join(root, name), "rb") as file:
+        with open(os.path.join(root, name), "rb", buffering=0) as file:
             value = zlib.crc32(name.encode("utf-8") + b"\0" + file.read(), value)
     return "%08x" % (value & 0xFFFFFFFF)
 

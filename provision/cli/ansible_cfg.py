@@ -65,7 +65,7 @@ _CONNECTION_VARIABLES = {
 _ROLES_PATH = ("~/.ansible/roles", "/usr/share/ansible/roles", "/etc/ansible/roles")
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class AnsibleSettings:
     """The settings of ansible.cfg and the environment.
 

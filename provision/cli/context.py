@@ -34,7 +34,7 @@ _ENVIRONMENT = click.core.ParameterSource.ENVIRONMENT
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-@dataclass
+@dataclass(eq=False, repr=False)
 class Settings:
     """The values of the common options.
 

@@ -49,7 +49,7 @@ class TaskListContext(NamedTuple):
     importing: tuple[Path, ...] = ()
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class LoadState:
     """The state of one load, from its first file to its last.
 

@@ -80,7 +80,7 @@ class Loop(NamedTuple):
     break_when: Sequence[Any] = ()
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Role:
     """One use of a role in a play. The play's sections contain its tasks.
 
@@ -113,7 +113,7 @@ class Role:
     public: bool | None = None
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Task:
     """A task or handler.
 
@@ -168,7 +168,7 @@ class Task:
         return f"{module} : {role}" if self.action == "include_role" and role else module
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Block:
     """A block of tasks, with the tasks for ``rescue`` and ``always``."""
 
@@ -194,7 +194,7 @@ def walk(nodes: Iterable[Node]) -> Iterator[Task]:
             yield node
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Play:
     """A play.
 
@@ -232,7 +232,7 @@ class Play:
     force_handlers: Any = None
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Playbook:
     """The plays of a file, including those of imported playbooks."""
 

@@ -38,7 +38,7 @@ _OPTION_KEYS = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, eq=False, repr=False)
 class RoleEntry:
     """An entry of ``roles:`` in a play or of ``dependencies:`` in a role.
 

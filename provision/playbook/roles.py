@@ -25,7 +25,7 @@ from provision.playbook.values import boolean, key_location, mapping
 _VARS_SUFFIXES = {".yml", ".yaml", ".json", ""}
 
 
-@dataclass(slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class LoadedRole:
     """A role with its tasks, handlers, and dependencies.
 
@@ -52,7 +52,7 @@ class LoadedRole:
         ]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, eq=False, repr=False)
 class RoleUse:
     """The parameters of one use of a role.
 

@@ -53,7 +53,7 @@ class Line(NamedTuple):
     error: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, eq=False, repr=False)
 class Display:
     """Settings of Ansible's default callback.
 

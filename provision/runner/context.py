@@ -23,7 +23,7 @@ from provision.templating import Scope
 from provision.transport.session import Reply, Request, Session
 
 
-@dataclass
+@dataclass(eq=False, repr=False)
 class TaskContext:
     """One attempt of a task on one host, for one item if the task has a loop.
 

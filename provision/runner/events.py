@@ -2,8 +2,8 @@
 
 Events contain no secrets: ``Censor`` removes them.
 
-The classes have ``eq=False`` and a docstring. Otherwise ``dataclass`` would generate ``__eq__`` and
-a docstring at every start, which takes 4 ms.
+Subscribers share an event and must not change it. The classes are not frozen, because ``dataclass``
+compiles every method at every start, and all its methods together would take 12 ms.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ class Status(enum.StrEnum):
     UNREACHABLE = "unreachable"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Event:
     """The base class of events. ``at`` is the time of the event in seconds since the epoch."""
 
     at: float = field(default_factory=time.time)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class PlaybookStarted(Event):
     """A playbook begins. ``plays`` is its number of plays."""
 
@@ -46,7 +46,7 @@ class PlaybookStarted(Event):
     plays: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class PlayStarted(Event):
     """A play, or one of its batches, begins on these hosts."""
 
@@ -55,7 +55,7 @@ class PlayStarted(Event):
     location: Location | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class NoHosts(Event):
     """The pattern of a play matches no host."""
 
@@ -63,7 +63,7 @@ class NoHosts(Event):
     pattern: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class TaskStarted(Event):
     """A task begins on its hosts. With the free strategy, it begins on the first of them.
 
@@ -86,7 +86,7 @@ class TaskStarted(Event):
     task: Task | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class ItemFinished(Event):
     """A host has finished one item of a task's loop."""
 
@@ -98,7 +98,7 @@ class ItemFinished(Event):
     delegate: str | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Included(Event):
     """An include has added tasks to these hosts.
 
@@ -113,7 +113,7 @@ class Included(Event):
     label: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class MetaFinished(Event):
     """A host has run or skipped a ``meta`` task, which has no other events and no result.
 
@@ -131,7 +131,7 @@ class MetaFinished(Event):
     skipped: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Retrying(Event):
     """An attempt of a task did not succeed, and another one follows."""
 
@@ -142,7 +142,7 @@ class Retrying(Event):
     result: Mapping[str, Any]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Polled(Event):
     """The background job of a task is still running."""
 
@@ -151,7 +151,7 @@ class Polled(Event):
     job: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Output(Event):
     """A running module has printed output."""
 
@@ -160,7 +160,7 @@ class Output(Event):
     text: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class HostFinished(Event):
     """A host has finished a task.
 
@@ -186,7 +186,7 @@ class HostFinished(Event):
     on_node: float = 0.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Warned(Event):
     """There is a problem that does not end the run."""
 
@@ -195,14 +195,14 @@ class Warned(Event):
     deprecation: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class Traced(Event):
     """The runner has taken an internal step. This event is only published with ``trace``."""
 
     message: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class PluginOutput(Event):
     """A callback plugin has printed text.
 
@@ -229,7 +229,7 @@ class Tally:
     ignored: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+@dataclass(kw_only=True, eq=False, repr=False)
 class RunFinished(Event):
     """The run has ended.
 

@@ -35,7 +35,7 @@ class FactCache(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, eq=False, repr=False)
 class FactFiles:
     """Implements ``FactCache`` with one JSON file per host in a folder, as `jsonfile` does.
 

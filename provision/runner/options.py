@@ -11,7 +11,7 @@ from provision.errors import UsageError
 from provision.runner.fact_cache import FactCache
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, eq=False, repr=False)
 class RunOptions:
     """The options of a run, most of which come from the command line.
 

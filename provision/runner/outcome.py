@@ -20,7 +20,7 @@ NO_TRACEBACK = "(traceback unavailable)"
 """The ``exception`` of failures that have no traceback."""
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Outcome:
     """The outcome of a task on a host. The task's action and the executor fill it in.
 

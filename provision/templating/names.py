@@ -64,11 +64,9 @@ def names_used(value: Any, conditions: Iterable[Any] = ()) -> frozenset[str] | N
         return None if isinstance(value, VaultText) else names_in(str(value))
     if isinstance(value, dict):
         value = value.values()
-    elif not isinstance(value, list | tuple):
+    elif not isinstance(value, (list, tuple)):
         return _NO_NAMES
-    return _union(
-        names_used(item) for item in value if not isinstance(item, bool | int | float | None)
-    )
+    return _union(map(names_used, value)) if value else _NO_NAMES
 
 
 def _names_in_condition(condition: Any) -> frozenset[str] | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, Final, final
 
 from provision.located import LocatedStr, VaultText, is_trusted
@@ -36,12 +35,10 @@ def is_template(value: Any) -> bool:
     Only trusted text counts. Results of modules and of templates are never templates.
     """
     if isinstance(value, str):
-        return is_trusted(value) and (isinstance(value, VaultText) or has_markers(value))
-    if isinstance(value, Mapping):
-        return isinstance(value, dict) and any(is_template(item) for item in value.values())
-    if isinstance(value, list | tuple):
-        return any(is_template(item) for item in value)
-    return False
+        return (has_markers(value) or isinstance(value, VaultText)) and is_trusted(value)
+    if isinstance(value, dict):
+        return any(map(is_template, value.values()))
+    return isinstance(value, (list, tuple)) and any(map(is_template, value))
 
 
 def unsafe(value: Any) -> Any:

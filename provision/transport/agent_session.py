@@ -31,7 +31,7 @@ CHUNK_SIZE = 1 << 18
 """Larger content is sent in chunks of this size, and not copied into the packet of its request."""
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class _Pending:
     """A request that is waiting for its reply. To save memory, its content is not kept.
 

@@ -9,7 +9,7 @@ import io
 import os
 import threading
 import zlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import provision.agent
@@ -31,7 +31,7 @@ _BOOTSTRAP_TEMPLATE = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, eq=False, repr=False)
 class Payload:
     """The code that is sent to nodes.
 
@@ -41,7 +41,7 @@ class Payload:
         checksum: the result of ``loader.checksum`` for the unpacked files.
     """
 
-    files: dict[str, bytes] = field(repr=False)
+    files: dict[str, bytes]
     name: str
     checksum: str
 

@@ -202,9 +202,11 @@ class SshConnection:
                 ) from None
         if hop.proxy_command:
             return _proxy(hop.proxy_command)
+        # A str would make Python import the IDNA codec, which takes 3 ms.
+        address: Any = hop.address.encode() if hop.address.isascii() else hop.address
         for attempts_left in range(max(1, hop.attempts) - 1, -1, -1):
             try:
-                sock = socket.create_connection((hop.address, hop.port), deadline.left)
+                sock = socket.create_connection((address, hop.port), deadline.left)
                 break
             except OSError as error:
                 if not attempts_left or deadline.left <= 1:

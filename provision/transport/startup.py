@@ -22,7 +22,7 @@ LOGIN_OUTPUT_LIMIT = 256 * 1024
 _STATUS_LINE = re.compile(re.escape(MAGIC.encode()) + rb" (\w+) ([^\n]*)\n")
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Inbox:
     """Data that has arrived but was not read yet."""
 

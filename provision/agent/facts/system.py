@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime as dt
 import os
 import pwd
 import sys
@@ -144,28 +143,28 @@ def ssh_host_keys() -> Dict[str, Any]:
 
 def date_time() -> Dict[str, Any]:
     time.tzset()  # the time zone may have changed since the agent started
-    epoch = time.time()
-    utc = dt.datetime.fromtimestamp(epoch, dt.timezone.utc)
-    now = utc.astimezone()
+    epoch, microseconds = divmod(time.time_ns() // 1000, 1_000_000)
+    now, utc = time.localtime(epoch), time.gmtime(epoch)
+    fraction = "%06d" % microseconds
     return {
         "date_time": {
-            "year": now.strftime("%Y"),
-            "month": now.strftime("%m"),
-            "weekday": now.strftime("%A"),
-            "weekday_number": now.strftime("%w"),
-            "weeknumber": now.strftime("%W"),
-            "day": now.strftime("%d"),
-            "hour": now.strftime("%H"),
-            "minute": now.strftime("%M"),
-            "second": now.strftime("%S"),
-            "epoch": str(int(epoch)),
-            "epoch_int": str(int(epoch)),
-            "date": now.strftime("%Y-%m-%d"),
-            "time": now.strftime("%H:%M:%S"),
-            "iso8601_micro": utc.strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
-            "iso8601": utc.strftime("%Y-%m-%dT%H:%M:%SZ"),
-            "iso8601_basic": now.strftime("%Y%m%dT%H%M%S%f"),
-            "iso8601_basic_short": now.strftime("%Y%m%dT%H%M%S"),
+            "year": time.strftime("%Y", now),
+            "month": time.strftime("%m", now),
+            "weekday": time.strftime("%A", now),
+            "weekday_number": time.strftime("%w", now),
+            "weeknumber": time.strftime("%W", now),
+            "day": time.strftime("%d", now),
+            "hour": time.strftime("%H", now),
+            "minute": time.strftime("%M", now),
+            "second": time.strftime("%S", now),
+            "epoch": str(epoch),
+            "epoch_int": str(epoch),
+            "date": time.strftime("%Y-%m-%d", now),
+            "time": time.strftime("%H:%M:%S", now),
+            "iso8601_micro": time.strftime("%Y-%m-%dT%H:%M:%S.", utc) + fraction + "Z",
+            "iso8601": time.strftime("%Y-%m-%dT%H:%M:%SZ", utc),
+            "iso8601_basic": time.strftime("%Y%m%dT%H%M%S", now) + fraction,
+            "iso8601_basic_short": time.strftime("%Y%m%dT%H%M%S", now),
             "tz": time.strftime("%Z"),
             "tz_dst": time.tzname[1],
             "tz_offset": time.strftime("%z"),

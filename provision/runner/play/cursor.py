@@ -26,7 +26,7 @@ FLUSH = Flush()
 _BLOCK, _RESCUE, _ALWAYS = 0, 1, 2
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class IncludedTasks:
     """Tasks that an include adds to a play.
 
@@ -57,7 +57,7 @@ class Include(NamedTuple):
     handler: bool
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Step:
     """The next task of a host.
 
@@ -72,7 +72,7 @@ class Step:
     handler: bool = False
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class _Frame:
     """A host's position in one list of tasks: a section, a block, an include or the handlers."""
 
@@ -88,7 +88,7 @@ class _Frame:
     include: Include | None = None
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Cursor:
     """One host's progress through a play.
 

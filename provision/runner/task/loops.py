@@ -23,7 +23,7 @@ _HINTS: dict[type, str] = {
 """Hints for loops that are not lists, by their type."""
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Item:
     """One item of a loop.
 
