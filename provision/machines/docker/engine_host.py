@@ -73,7 +73,7 @@ def _run_script(engine: Engine, image: str) -> str:
 
 
 MINIMUM_MEMORY = 256
-"""The minimum memory in MiB for systemd, sshd, Docker and Consul."""
+"""The memory in MiB for systemd, sshd and Docker. Nodes of a cluster need more, for Consul."""
 
 _MIB = 1 << 20
 

@@ -1,4 +1,4 @@
-"""The reboot action opens a new session and reports its progress."""
+"""The reboot and wait_for_connection actions wait until a host accepts a new session."""
 
 from __future__ import annotations
 
@@ -45,3 +45,13 @@ def test_reboot_uses_a_new_session_and_reports_its_progress(project: Project) ->
     assert "waiting up to 600 s for the host to restart\n" in [
         output.text for output in run.of(Output)
     ]
+
+
+def test_wait_for_connection_fails_after_its_timeout(project: Project) -> None:
+    def refuse(target: Any, request: Any) -> Any:
+        raise Unreachable("connection refused")
+
+    task = "- wait_for_connection: {timeout: 0}"
+    (result,) = project.tasks(task, "a", sessions=LocalSessions(refuse)).results("a")
+    assert result["failed"]
+    assert "unreachable" not in result

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from provision.runner.actions.validate_argument_spec import find_errors, secrets
+from tests.unit.runner.harness import Project
 
 
 def test_all_errors_are_reported() -> None:
@@ -85,3 +86,16 @@ def test_errors_do_not_show_secrets() -> None:
 def test_a_required_list_cannot_be_null() -> None:
     (error,) = find_errors({"ports": {"type": "list", "required": True}}, {"ports": None})
     assert error.startswith("argument 'ports' is of type NoneType")
+
+
+def test_the_argument_specification_of_a_role_is_checked(project: Project) -> None:
+    project.write("roles/r/tasks/main.yml", "- debug: {msg: ran}\n")
+    project.write(
+        "roles/r/meta/argument_specs.yml",
+        "argument_specs:\n  main:\n    options:\n      size: {type: int, required: true}\n",
+    )
+    text = "- hosts: a\n  gather_facts: false\n  roles:\n    - {{role: r, vars: {{{}}}}}\n"
+    assert project.play(text.format("size: 3")).messages("a") == ["ran"]
+    failed_run = project.play(text.format("size: big"))
+    assert failed_run.exit_code == 2 and "size" in failed_run.results("a")[0]["msg"]
+    assert project.play(text.format("other: 1")).exit_code == 2

@@ -6,6 +6,7 @@ import itertools
 
 import pytest
 
+from provision.errors import DataError
 from provision.runner.events import Warned
 from tests.unit.runner.harness import Project
 
@@ -235,3 +236,9 @@ def test_a_name_in_vars_files_can_use_an_earlier_file(project: Project) -> None:
           tasks: [debug: {msg: "{{ port }}"}]
     """)
     assert run.results("a")[0]["msg"] == 8080
+
+
+def test_an_error_in_vars_files_ends_a_play_without_tasks(project: Project) -> None:
+    project.write("v.yml", "{ }}")
+    with pytest.raises(DataError, match="YAML parsing failed"):
+        project.play("[{hosts: a, gather_facts: false, vars_files: [v.yml]}]")
