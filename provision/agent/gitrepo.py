@@ -12,6 +12,8 @@ from provision.agent import safe_path
 from provision.agent.task import Completed, ModuleFailed, ModuleTask
 
 _SHA = re.compile(r"^[0-9a-fA-F]{40}([0-9a-fA-F]{24})?$")
+# This key is in a clone's configuration until its first checkout has finished.
+_UNFINISHED = "provision.unfinished"
 
 
 def environment(args: Mapping[str, Any]) -> Dict[str, str]:
@@ -62,6 +64,22 @@ class Repository:
         marker = "config" if self.args["bare"] else ".git"
         return os.path.exists(os.path.join(self.dest, marker))
 
+    def is_unfinished(self) -> bool:
+        """Return whether dest is a clone whose first checkout failed or was interrupted."""
+        if self.args["bare"] or os.path.exists(os.path.join(self.directory(), "index")):
+            return False
+        # A missing index is not enough, because the files could contain local modifications.
+        return (
+            os.listdir(self.dest) == [".git"]
+            or self.git("config", "--local", _UNFINISHED, must_succeed=False).rc == 0
+        )
+
+    def remove_index_lock(self) -> None:
+        """Remove the lock that a killed checkout leaves behind."""
+        with safe_path.pinned_name(os.path.join(self.directory(), "index.lock")) as lock:
+            if os.path.lexists(lock):
+                os.unlink(lock)
+
     def directory(self) -> str:
         """Return the absolute path of git's own files."""
         return self.git("rev-parse", "--absolute-git-dir").stdout.strip()
@@ -98,7 +116,7 @@ class Repository:
         """Clone the repository, and check out the version."""
         args = self.args
         words = ["clone", "--origin", self.remote]
-        words += ["--bare"] if args["bare"] else ["--no-checkout"]
+        words += ["--bare"] if args["bare"] else ["--no-checkout", f"--config={_UNFINISHED}=true"]
         words += ["--reference", args["reference"]] if args["reference"] else []
         words += (
             [f"--separate-git-dir={args['separate_git_dir']}"]
@@ -176,6 +194,7 @@ class Repository:
             self.git("branch", f"--set-upstream-to={self.remote}/{branch}", must_succeed=False)
         else:
             self.git("checkout", "--force", self.version, "--")
+        self.git("config", "--local", "--unset", _UNFINISHED, must_succeed=False)
 
     def reset(self) -> None:
         """Discard local modifications."""

@@ -82,7 +82,14 @@ def merge(name: str, earlier: Any, later: Any) -> Any:
     if later is None:
         return earlier
     if isinstance(earlier, dict) and isinstance(later, dict):
-        return _merge_mappings(earlier, later)
+        merged = _merge_mappings(earlier, later)
+        old_driver, new_driver = earlier.get("driver"), later.get("driver")
+        if name == "logging" and old_driver and new_driver and old_driver != new_driver:
+            # Options are specific to a logging driver, so docker stack drops the earlier ones.
+            merged.pop("options", None)
+            if "options" in later:
+                merged["options"] = later["options"]
+        return merged
     if isinstance(earlier, list) and isinstance(later, list) and name not in _REPLACED_LISTS:
         return _merge_lists(name, earlier, later)
     return later

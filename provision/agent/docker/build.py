@@ -13,7 +13,9 @@ import tempfile
 from typing import Any, Dict, List, Pattern, Tuple
 
 from provision.agent import safe_path
+from provision.agent.docker.connection import text_values
 from provision.agent.docker.images import read_progress
+from provision.agent.docker.registries import build_login_header
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 
@@ -36,9 +38,9 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
     query = {
         "t": name,
         "dockerfile": dockerfile,
-        "buildargs": _texts(options["args"]),
+        "buildargs": text_values(options["args"]) or None,
         "cachefrom": options["cache_from"],
-        "labels": _texts(options["labels"]),
+        "labels": text_values(options["labels"]) or None,
         "networkmode": options["network"],
         "nocache": options["nocache"],
         "platform": options["platform"],
@@ -53,12 +55,8 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
         except OSError as error:
             raise ModuleFailed(f"cannot read {options['path']}: {error.strerror}") from None
         context.seek(0)
-        headers = {"Content-Type": "application/x-tar"}
+        headers = {"Content-Type": "application/x-tar", **build_login_header()}
         read_progress(engine.waiting().request("POST", "/build", query, context, headers))
-
-
-def _texts(values: Any) -> Any:
-    return values and {str(key): str(value) for key, value in values.items()}
 
 
 def _write_context(file: Any, folder: str, dockerfile: str) -> None:

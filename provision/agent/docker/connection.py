@@ -146,7 +146,7 @@ def engine_filters(filters: Optional[Mapping[str, Any]]) -> Optional[Dict[str, L
     encoded_filters = {}
     for key, value in filters.items():
         values = value if isinstance(value, list) else [value]
-        encoded_filters[str(key)] = [_text(item) for item in values]
+        encoded_filters[str(key)] = [engine_text(item) for item in values]
     return encoded_filters
 
 
@@ -155,7 +155,13 @@ def select_keys(items: Optional[Sequence[Mapping[str, Any]]], keys: Sequence[str
     return [{key: item[key] for key in keys if key in item} for item in items or ()]
 
 
-def _text(value: Any) -> str:
+def text_values(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
+    """Return labels or options with ``str`` applied to each key and value."""
+    return {str(key): str(value) for key, value in (mapping or {}).items()}
+
+
+def engine_text(value: Any) -> str:
+    """Return a value as text, with booleans in lowercase."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value)

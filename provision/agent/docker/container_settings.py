@@ -6,6 +6,7 @@ import re
 import shlex
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Tuple
 
+from provision.agent.docker.connection import text_values
 from provision.agent.docker.service_fields import environment, ulimits
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
@@ -35,7 +36,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
                 raise ModuleFailed(f"mounts: {target} is a {kind}, which has no {option}")
     if kind in ("bind", "image", "npipe", "cluster") and not entry["source"]:
         raise ModuleFailed(f"mounts: {target} is a {kind} and needs a source")
-    driver = {"Name": entry["volume_driver"], "Options": _option_texts(entry["volume_options"])}
+    driver = {"Name": entry["volume_driver"], "Options": text_values(entry["volume_options"])}
     engine_mount = {
         "Type": kind,
         "Source": entry["source"],
@@ -51,7 +52,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
         },
         "VolumeOptions": {
             "NoCopy": entry["no_copy"],
-            "Labels": _option_texts(entry["labels"]),
+            "Labels": text_values(entry["labels"]),
             "DriverConfig": driver,
             "Subpath": entry["subpath"] if kind == "volume" else None,
         },
@@ -88,10 +89,6 @@ def _octal(value: Any) -> Any:
         return int(str(value), 8)
     except ValueError:
         raise ModuleFailed(f"mounts.tmpfs_mode: '{value}' is not octal, such as 1777") from None
-
-
-def _option_texts(options: Any) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (options or {}).items()}
 
 
 class Setting(NamedTuple):
@@ -133,8 +130,8 @@ def _words(param: str, value: Any) -> List[str]:
     return shlex.split(value) if isinstance(value, str) else [str(item) for item in value]
 
 
-def _texts(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
-    return {str(key): str(item) for key, item in value.items()}
+def _mapping(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
+    return text_values(value)
 
 
 def _cpus(param: str, value: float) -> int:
@@ -204,7 +201,7 @@ def _requests(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]
             "Count": entry["count"] or 0,
             "DeviceIDs": entry["device_ids"] or [],
             "Capabilities": entry["capabilities"] or [],
-            "Options": _texts(param, entry["options"] or {}),
+            "Options": text_values(entry["options"]),
         }
         for entry in value
     ]
@@ -282,7 +279,7 @@ SETTINGS: Tuple[Setting, ...] = (
     _config("command", "Cmd", _words),
     _config("entrypoint", "Entrypoint", _words),
     _config("env", "Env", environment, many=True, decode=sorted),
-    _config("labels", "Labels", _texts, many=True),
+    _config("labels", "Labels", _mapping, many=True),
     _config("user", "User"),
     _config("working_dir", "WorkingDir"),
     _config("hostname", "Hostname"),
@@ -327,9 +324,9 @@ SETTINGS: Tuple[Setting, ...] = (
     _host("init", "Init"),
     _host("read_only", "ReadonlyRootfs"),
     _host("auto_remove", "AutoRemove"),
-    _host("sysctls", "Sysctls", _texts, many=True),
+    _host("sysctls", "Sysctls", _mapping, many=True),
     _host("ulimits", "Ulimits", ulimits, many=True),
-    _host("storage_opts", "StorageOpt", _texts, many=True),
+    _host("storage_opts", "StorageOpt", _mapping, many=True),
     _host("shm_size", "ShmSize", size),
     _host("oom_killer", "OomKillDisable"),
     _host("oom_score_adj", "OomScoreAdj"),
@@ -354,7 +351,7 @@ SETTINGS: Tuple[Setting, ...] = (
     _host("cpuset_mems", "CpusetMems", live=True),
     _host("blkio_weight", "BlkioWeight", live=True),
     Setting("log_driver", ("HostConfig", "LogConfig", "Type"), _unchanged),
-    Setting("log_options", ("HostConfig", "LogConfig", "Config"), _texts, many=True),
+    Setting("log_options", ("HostConfig", "LogConfig", "Config"), _mapping, many=True),
     Setting("restart_policy", ("HostConfig", "RestartPolicy", "Name"), _unchanged, live=True),
     Setting(
         "restart_retries",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
+from provision.agent.docker.connection import text_values
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
@@ -68,8 +69,8 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
         "Name": args["name"],
         "CheckDuplicate": True,
         "Driver": args["driver"],
-        "Options": _texts(args["driver_options"]),
-        "Labels": _texts(args["labels"]),
+        "Options": text_values(args["driver_options"]),
+        "Labels": text_values(args["labels"]),
         "EnableIPv4": args["enable_ipv4"],
         "Scope": args["scope"],
         "ConfigFrom": {"Network": args["config_from"]} if args["config_from"] else None,
@@ -77,7 +78,7 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
     request.update({key: args[param] for param, key in _FLAGS.items()})
     ipam = {
         "Driver": args["ipam_driver"],
-        "Options": _texts(args["ipam_driver_options"]) or None,
+        "Options": text_values(args["ipam_driver_options"]) or None,
         "Config": [_ipam_entry(entry) for entry in args["ipam_config"] or ()] or None,
     }
     request["IPAM"] = _without_none(ipam) or None
@@ -102,7 +103,7 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
         ("ipam_driver_options", ipam.get("Options")),
         ("labels", network.get("Labels")),
     ):
-        requested = _texts(args[param])
+        requested = text_values(args[param])
         pairs[param] = ({key: (options or {}).get(key) for key in requested}, requested)
     changes = {
         param: (value, requested)
@@ -125,7 +126,7 @@ def containers(network: Mapping[str, Any]) -> List[str]:
 
 def _ipam_entry(entry: Mapping[str, Any]) -> Dict[str, Any]:
     config: Dict[str, Any] = {key: entry.get(param) for param, key in _IPAM.items()}
-    config["AuxiliaryAddresses"] = _texts(entry.get("aux_addresses")) or None
+    config["AuxiliaryAddresses"] = text_values(entry.get("aux_addresses")) or None
     return _without_none(config)
 
 
@@ -148,10 +149,6 @@ def _address(text: str) -> str:
         return str(ipaddress.ip_address(text))
     except ValueError:
         raise ModuleFailed(f"ipam_config: '{text}' is not an address or subnet") from None
-
-
-def _texts(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (mapping or {}).items()}
 
 
 def _without_none(fields: Mapping[str, Any]) -> Dict[str, Any]:

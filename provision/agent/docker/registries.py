@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
 import re
@@ -97,6 +98,22 @@ class Credentials:
                 return _decoded(entry)
         return None
 
+    def get_all(self) -> Dict[str, Credential]:
+        """Return the credentials of all registries, skipping credential helpers that fail."""
+        names = [*(self._config.get("auths") or {}), *(self._config.get("credHelpers") or {})]
+        # A broken helper must not stop a build that does not use its registry.
+        if self._config.get("credsStore"):
+            with contextlib.suppress(ModuleFailed, ValueError):
+                listing = _run_credential_helper(self._config["credsStore"], "list", "")
+                names.extend(json.loads(listing) or ())
+        credentials: Dict[str, Credential] = {}
+        for registry in sorted({registry_key(name) for name in names}):
+            with contextlib.suppress(ModuleFailed, ValueError):
+                credential = self.get(registry)
+                if credential:
+                    credentials[registry] = credential
+        return credentials
+
     def store(self, registry: str, credential: Mapping[str, str]) -> None:
         """Store a credential, in a helper program if the configuration names one."""
         helper = self._helper(registry)
@@ -154,6 +171,17 @@ def login_header(image: str, path: Optional[str] = None) -> Dict[str, str]:
         return {}
     data = json.dumps(dict(credential, serveraddress=registry)).encode()
     return {"X-Registry-Auth": base64.urlsafe_b64encode(data).decode()}
+
+
+def build_login_header() -> Dict[str, str]:
+    """Return the header with all credentials, because a build can pull from any registry."""
+    logins = {
+        registry: dict(credential, serveraddress=registry)
+        for registry, credential in Credentials(default_path()).get_all().items()
+    }
+    if not logins:
+        return {}
+    return {"X-Registry-Config": base64.urlsafe_b64encode(json.dumps(logins).encode()).decode()}
 
 
 def default_path() -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 from typing import Any, Dict, Mapping, Optional, Tuple
 
-from provision.agent.docker.registries import full_name
+from provision.agent.docker.registries import full_name, login_header
 from provision.agent.docker.service_fields import FIELDS, Field, with_env_files, without_digest
 from provision.agent.docker.service_lists import list_fields
 from provision.agent.engine_api import Engine
@@ -143,8 +143,11 @@ def with_digest(engine: Engine, image: str) -> str:
     """Return an image's name with its current digest in the registry. Raises ModuleFailed."""
     if "@" in image:
         return image
+    headers = login_header(image)
     try:
-        distribution = engine.get(f"/distribution/{full_name(image)}/json")
+        distribution = engine.request(
+            "GET", f"/distribution/{full_name(image)}/json", headers=headers
+        )
     except ModuleFailed as failure:
         raise ModuleFailed(
             f"cannot resolve image {image} to a digest: {failure.message}; "

@@ -11,6 +11,7 @@ import shlex
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Tuple
 
 from provision.agent import safe_path
+from provision.agent.docker.connection import engine_text
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
@@ -66,27 +67,23 @@ def _unchanged(param: str, value: Any) -> Any:
 
 
 def _words(param: str, value: Any) -> List[str]:
-    return shlex.split(value) if isinstance(value, str) else [_text(item) for item in value]
+    return shlex.split(value) if isinstance(value, str) else [engine_text(item) for item in value]
 
 
 def _sorted(param: str, value: Any) -> List[str]:
-    return sorted(_text(item) for item in value)
+    return sorted(engine_text(item) for item in value)
 
 
-def _texts(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
-    return {str(key): _text(item) for key, item in value.items()}
-
-
-def _text(value: Any) -> str:
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return str(value)
+def _mapping(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
+    return {str(key): engine_text(item) for key, item in value.items()}
 
 
 def environment(param: str, value: Any) -> List[str]:
     """Return sorted ``KEY=value`` entries from a dict or a list."""
     if isinstance(value, dict):
-        return sorted(f"{key}={'' if item is None else _text(item)}" for key, item in value.items())
+        return sorted(
+            f"{key}={'' if item is None else engine_text(item)}" for key, item in value.items()
+        )
     return _sorted(param, [value] if isinstance(value, str) else value)
 
 
@@ -109,7 +106,7 @@ def _image(param: str, value: Any) -> str:
 def _health_test(param: str, value: Any) -> List[str]:
     if isinstance(value, str):
         return ["NONE"] if value == "NONE" else ["CMD-SHELL", value]
-    return [_text(item) for item in value]
+    return [engine_text(item) for item in value]
 
 
 def ulimits(param: str, value: List[str]) -> List[Dict[str, Any]]:
@@ -144,7 +141,7 @@ def _decode_generic(entries: List[Mapping[str, Any]]) -> Dict[str, int]:
 
 
 def _capabilities(param: str, value: Any) -> List[str]:
-    names = {_text(item).upper() for item in value}
+    names = {engine_text(item).upper() for item in value}
     return sorted(n if n == "ALL" or n.startswith("CAP_") else f"CAP_{n}" for n in names)
 
 
@@ -208,7 +205,7 @@ FIELDS: Tuple[Field, ...] = (
     _container_field("command", "Command", _words, []),
     _container_field("args", "Args", _words, []),
     Field("env", (*_CONTAINER_SPEC, "Env"), environment, [], decode=sorted),
-    _container_field("container_labels", "Labels", _texts, {}),
+    _container_field("container_labels", "Labels", _mapping, {}),
     _container_field("hostname", "Hostname", _unchanged, ""),
     Field("hosts", (*_CONTAINER_SPEC, "Hosts"), _hosts, [], decode=sorted),
     _container_field("user", "User", _unchanged, ""),
@@ -219,7 +216,7 @@ FIELDS: Tuple[Field, ...] = (
     _container_field("init", "Init", _unchanged, False),
     _container_field("stop_signal", "StopSignal", _unchanged, ""),
     _container_field("stop_grace_period", "StopGracePeriod", nanoseconds, 10 * 10**9),
-    _container_field("sysctls", "Sysctls", _texts, {}),
+    _container_field("sysctls", "Sysctls", _mapping, {}),
     Field(
         "cap_add",
         (*_CONTAINER_SPEC, "CapabilityAdd"),
@@ -271,8 +268,8 @@ FIELDS: Tuple[Field, ...] = (
     ),
     Field("placement.replicas_max_per_node", (*_PLACEMENT, "MaxReplicas"), _unchanged, 0),
     Field("logging.driver", (*_TASK, "LogDriver", "Name"), _unchanged, ""),
-    Field("logging.options", (*_TASK, "LogDriver", "Options"), _texts, {}),
-    Field("labels", ("Labels",), _texts, {}),
+    Field("logging.options", (*_TASK, "LogDriver", "Options"), _mapping, {}),
+    Field("labels", ("Labels",), _mapping, {}),
     Field("endpoint_mode", ("EndpointSpec", "Mode"), _unchanged, "vip"),
     *_rollout("update_config", "UpdateConfig", "pause"),
     *_rollout("rollback_config", "RollbackConfig", "pause"),

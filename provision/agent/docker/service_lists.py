@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Mapping, Tuple
 
+from provision.agent.docker.connection import text_values
 from provision.agent.docker.networks import in_swarm, is_removed
 from provision.agent.docker.service_fields import Field
 from provision.agent.docker.swarm import find_named
@@ -66,9 +67,7 @@ class _Names:
                 {
                     "id": network["Id"],
                     "aliases": sorted(attachment.get("aliases") or []),
-                    "options": {
-                        str(k): str(v) for k, v in (attachment.get("options") or {}).items()
-                    },
+                    "options": text_values(attachment.get("options")),
                 }
             )
         return sorted(forms, key=lambda form: str(form["id"]))
@@ -194,11 +193,9 @@ def _mounts(param: str, value: List[Mapping[str, Any]]) -> Forms:
                 "create_mountpoint": bool(entry.get("create_mountpoint")),
                 "subpath": entry.get("subpath") or "",
                 "no_copy": bool(entry.get("no_copy")),
-                "labels": {str(k): str(v) for k, v in (entry.get("labels") or {}).items()},
+                "labels": text_values(entry.get("labels")),
                 "driver": driver.get("name") or "",
-                "driver_options": {
-                    str(k): str(v) for k, v in (driver.get("options") or {}).items()
-                },
+                "driver_options": text_values(driver.get("options")),
                 "tmpfs_size": size(param, entry["tmpfs_size"]) if entry.get("tmpfs_size") else 0,
                 "tmpfs_mode": entry.get("tmpfs_mode") or 0,
             }

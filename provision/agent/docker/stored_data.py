@@ -12,7 +12,7 @@ import hashlib
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from provision.agent import files
-from provision.agent.docker.connection import CONNECTION
+from provision.agent.docker.connection import CONNECTION, text_values
 from provision.agent.docker.swarm import find_named, require_manager
 from provision.agent.engine_api import Engine, segment
 from provision.agent.spec import Param
@@ -85,7 +85,7 @@ class _StoredData:
         return self._present(self._data())
 
     def _present(self, data: bytes) -> Dict[str, Any]:
-        labels = {str(k): str(v) for k, v in (self._task.args["labels"] or {}).items()}
+        labels = text_values(self._task.args["labels"])
         labels[HASH_LABEL] = hashlib.sha224(data).hexdigest()
         rolling = self._task.args["rolling_versions"]
         versions = self._versions() if rolling else self._exact_match()

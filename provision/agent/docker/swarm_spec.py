@@ -6,6 +6,7 @@ import copy
 import re
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
+from provision.agent.docker.connection import text_values
 from provision.agent.docker.swarm import Membership
 
 # Maps each parameter to its place in the Spec. Both use nanoseconds for durations.
@@ -66,7 +67,7 @@ def with_settings(spec: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str,
 
 def _requested(param: str, value: Any) -> Any:
     if param == "labels" and value is not None:
-        return {str(key): str(text) for key, text in value.items()}
+        return text_values(value)
     return value
 
 

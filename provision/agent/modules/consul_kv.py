@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import posixpath
 from typing import Any, Dict, List, Optional
 from urllib.parse import quote
 
@@ -145,6 +146,11 @@ def _lock(task: ModuleTask, key: _Key) -> Dict[str, Any]:
 
 
 def _absent(task: ModuleTask, key: _Key) -> Dict[str, Any]:
+    if task.args["recurse"] and not posixpath.normpath("/" + task.args["key"]).strip("/"):
+        raise task.fail(
+            f"cannot delete '{task.args['key']}' with recurse: this prefix matches every key in "
+            "Consul; set key to a specific prefix, such as app/"
+        )
     answer = key.read()
     if answer.data and not task.check and not key.delete(task.args["cas"]):
         raise task.fail(f"{task.args['key']} was not deleted: its ModifyIndex is not cas")

@@ -180,8 +180,7 @@ def _copy_remote_src(task: ModuleTask) -> Dict[str, Any]:
     if args["checksum"] and args["checksum"] != checksum:
         raise task.fail(f"the SHA-1 of {src} is {checksum}, not {args['checksum']}")
     dest = _destination(task, os.path.basename(src))
-    same_file = os.path.exists(dest) and os.path.samefile(src, dest)
-    return put(task, dest, checksum, None if same_file else src, src)
+    return put(task, dest, checksum, src, src)
 
 
 def _destination(task: ModuleTask, name: Optional[str]) -> str:

@@ -85,6 +85,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     result: Dict[str, Any] = {"changed": False, "before": None}
     if not repository.dest or not repository.exists():
         return _clone(task, repository, result)
+    if repository.is_unfinished():
+        return _archive(task, repository, _update(task, repository, result, unfinished=True))
     result["before"] = repository.head()
     if not args["update"]:
         result["after"] = result["before"]
@@ -112,9 +114,12 @@ def _clone(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> 
     return _archive(task, repository, result)
 
 
-def _update(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:
+def _update(
+    task: ModuleTask, repository: Repository, result: Dict[str, Any], unfinished: bool = False
+) -> Dict[str, Any]:
     args = task.args
-    modified = repository.modified()
+    # Git reports all files of an unfinished clone as deleted.
+    modified = not unfinished and repository.modified()
     if modified and not args["force"]:
         raise task.fail(
             f"Local modifications exist in the destination: {repository.dest} (force=no).",
@@ -128,6 +133,8 @@ def _update(task: ModuleTask, repository: Repository, result: Dict[str, Any]) ->
             result["diff"] = _diff(result)
         return result
     _move_git_dir(task, repository, result)
+    if unfinished:
+        repository.remove_index_lock()
     if modified:
         repository.reset()
         result["msg"] = f"Local modifications exist in the destination: {repository.dest}"

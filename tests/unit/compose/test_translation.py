@@ -337,3 +337,21 @@ def test_a_service_has_no_alias_on_the_host_network():
     networks = "networks: {host: {external: true}}"
     (spec,) = load(f"services: {{web: {{image: nginx, networks: [host]}}}}\n{networks}").services
     assert spec["TaskTemplate"]["Networks"] == [{"Target": "host"}]
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later", "options"),
+    [
+        ("driver: local", "driver: syslog", None),
+        ("driver: local", "driver: syslog, options: {b: z}", {"b": "z"}),
+        ("driver: local", "driver: local, options: {b: z}", {"a": "x", "b": "z"}),
+        ("driver: local", "options: {b: z}", {"a": "x", "b": "z"}),
+        ("driver: null", "driver: syslog", {"a": "x"}),
+    ],
+)
+def test_changing_the_logging_driver_drops_its_options(earlier, later, options):
+    (spec,) = load(
+        "services: {web: {image: i, logging: {options: {a: x}, " + earlier + "}}}",
+        "services: {web: {logging: {" + later + "}}}",
+    ).services
+    assert spec["TaskTemplate"]["LogDriver"].get("Options") == options

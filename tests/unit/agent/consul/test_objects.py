@@ -6,9 +6,9 @@ import pytest
 
 from provision.agent.consul.agent import check_definition
 from provision.agent.consul.grants import IDENTITIES, POLICIES
-from provision.agent.modules import consul_agent_check, consul_role
+from provision.agent.modules import consul_agent_check, consul_kv, consul_role
 from provision.agent.quantities import duration, same_duration
-from provision.agent.task import ModuleFailed
+from provision.agent.task import ModuleFailed, ModuleTask
 
 CURRENT_LINKS = [{"ID": "1", "Name": "one"}, {"ID": "2", "Name": "two"}]
 
@@ -74,3 +74,13 @@ def test_invalid_checks_are_refused(args, error):
     validated_args = consul_agent_check.SPEC.validate({"name": "c", **args}, on_node=True)
     with pytest.raises(ModuleFailed, match=error):
         check_definition(validated_args, validated_args["args"])
+
+
+@pytest.mark.parametrize("check", [False, True])
+@pytest.mark.parametrize("key", ["", "/", "//", ".", "/a/../"])
+def test_deleting_every_key_is_refused(key, check):
+    # Nothing listens on port 1, so a regression cannot delete real keys.
+    args = {"key": key, "recurse": True, "state": "absent", "port": 1}
+    task = ModuleTask(consul_kv.SPEC.validate(args, on_node=True), check, False, b"")
+    with pytest.raises(ModuleFailed, match="every key"):
+        consul_kv.run(task)

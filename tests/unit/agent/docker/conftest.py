@@ -15,3 +15,10 @@ def fake():
         server = FakeEngine(Path(folder) / "engine.sock")
         yield server
         server.close()
+
+
+@pytest.fixture(autouse=True)
+def docker_config(tmp_path, monkeypatch):
+    """Return the path of a temporary config.json, so that tests never read real credentials."""
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path / "docker-config"))
+    return tmp_path / "docker-config" / "config.json"

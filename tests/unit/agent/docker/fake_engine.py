@@ -22,6 +22,7 @@ class FakeEngine:
     def __init__(self, path, api_version="1.41"):
         self.host = f"unix://{path}"
         self.requests: list[Any] = []
+        self.last_headers: dict[str, str] = {}
         self.answers: dict[Any, Any] = {}
         fake = self
 
@@ -39,6 +40,7 @@ class FakeEngine:
                     self.answer(200, b"OK", "text/plain")
                     return
                 version, path = parts.path[1:].split("/", 1)
+                fake.last_headers = dict(self.headers)
                 fake.requests.append(
                     (self.command, version, "/" + path, dict(parse_qsl(parts.query)), body)
                 )

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import base64
 import io
+import json
 import tarfile
 from pathlib import Path
 
 import pytest
 
 from provision.agent.docker.build import build
+from provision.agent.docker.registries import DOCKER_HUB, Credentials
 from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_image
 from provision.agent.task import ModuleFailed, ModuleTask
@@ -79,3 +82,38 @@ def test_repository_gets_the_tag_in_the_name(fake: FakeEngine) -> None:
     validated = docker_image.SPEC.validate({**args, "docker_host": fake.host})
     task = ModuleTask(validated, True, False, b"")
     assert docker_image.run(task)["actions"][-1] == "Pushed image r.io/app:rc1"
+
+
+def test_a_build_sends_the_credentials_of_all_registries(
+    fake: FakeEngine, folder: Path, docker_config: Path
+) -> None:
+    login = {"username": "u", "password": "SECRET"}
+    Credentials(str(docker_config)).store("reg:1", login)
+    Credentials(str(docker_config)).store(DOCKER_HUB, {"identitytoken": "SECRET"})
+    _build(fake, folder)
+    assert json.loads(base64.urlsafe_b64decode(fake.last_headers["X-Registry-Config"])) == {
+        "reg:1": {**login, "serveraddress": "reg:1"},
+        DOCKER_HUB: {"identitytoken": "SECRET", "serveraddress": DOCKER_HUB},
+    }
+
+
+def test_a_build_sends_credentials_from_helpers_and_skips_broken_helpers(
+    fake: FakeEngine, folder: Path, docker_config: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    docker_config.parent.mkdir()
+    docker_config.write_text('{"credsStore": "test", "credHelpers": {"other": "missing"}}')
+    helper = docker_config.with_name("docker-credential-test")
+    helper.write_text(
+        """#!/bin/sh
+        case $1 in
+        list) echo '{"reg": "u"}';;
+        get) echo '{"Username": "u", "Secret": "p"}';;
+        esac
+        """
+    )
+    helper.chmod(0o755)
+    monkeypatch.setenv("PATH", str(helper.parent), prepend=":")
+    _build(fake, folder)
+    assert json.loads(base64.urlsafe_b64decode(fake.last_headers["X-Registry-Config"])) == {
+        "reg": {"username": "u", "password": "p", "serveraddress": "reg"}
+    }

@@ -6,7 +6,9 @@ from typing import Any
 
 import pytest
 
-from provision.agent.docker.service import Desired
+from provision.agent.docker.registries import Credentials, login_header
+from provision.agent.docker.service import Desired, with_digest
+from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_swarm_service
 from provision.agent.task import ModuleFailed
 
@@ -24,6 +26,9 @@ class Registry:
         if path.startswith("/distribution/"):
             return {"Descriptor": {"digest": "sha256:" + "a" * 64}}
         raise AssertionError(path)
+
+    def request(self, method, path, headers=None):
+        return self.get(path)
 
     def find(self, path, query=None):
         return {"ID": "s1"} if path == "/secrets/password" else None
@@ -219,3 +224,15 @@ def test_facts_have_the_format_of_the_parameters():
     assert facts["limits"] == {"cpus": 1.5, "memory": 2**30, "pids": 0}
     assert (facts["mode"], facts["replicas"], facts["name"]) == ("replicated", 3, "web")
     assert facts["env"] == ["A=1", "B=true", "C="]
+
+
+def test_resolving_an_image_sends_credentials_without_reporting_them(fake, docker_config):
+    Credentials(str(docker_config)).store("reg:1", {"username": "u", "password": "SECRET"})
+    fake.answers["GET", "/distribution/reg:1/app:2/json"] = (401, {"message": "denied"})
+    engine = Engine(fake.host)
+    with pytest.raises(ModuleFailed, match="denied") as failure:
+        with_digest(engine, "reg:1/app:2")
+    header = fake.last_headers["X-Registry-Auth"]
+    assert header == login_header("reg:1/app")["X-Registry-Auth"]
+    report = str((failure.value.message, failure.value.result, engine.calls))
+    assert "SECRET" not in report and header not in report

@@ -193,6 +193,22 @@ class TestCopy:
         assert call("copy", **file_args, mode="preserve")["mode"] == "0755"
         assert not call("copy", **file_args, mode="preserve")["changed"]
 
+    def test_a_link_to_the_source_is_replaced_unless_followed(
+        self, call: Any, tmp_path: Path
+    ) -> None:
+        src, link = tmp_path / "src", tmp_path / "link"
+        src.write_text("1")
+        src.chmod(0o640)
+        link.symlink_to(src)
+        args = {"src": str(src), "dest": str(link), "remote_src": True}
+        assert not call("copy", **args, follow=True)["changed"]
+        assert not call("copy", **args, force=False)["changed"]
+        assert call("copy", **args, check=True)["changed"] and link.is_symlink()
+        assert call("copy", **args)["changed"] and not link.is_symlink()
+        assert link.read_text() == src.read_text() == "1" and mode_of(link) == 0o640
+        assert not call("copy", **args)["changed"]
+        assert not call("copy", src=str(src), dest=str(src), remote_src=True)["changed"]
+
 
 class TestFile:
     def test_directories_are_created(self, call: Any, tmp_path: Path) -> None:

@@ -128,3 +128,52 @@ def test_an_error_hides_the_password_in_the_url(call: Any, tmp_path: Path) -> No
     result = call("git", repo="http://me:SECRET@127.0.0.1:1/r", dest=str(tmp_path / "clone"))
     assert result["failed"]
     assert "SECRET" not in str(result)
+
+
+@pytest.mark.parametrize(
+    "options", [{}, {"update": False}, {"depth": 1}, {"single_branch": True}], ids=str
+)
+@pytest.mark.parametrize(("version", "text"), [("main", "two"), ("v1", "one")])
+def test_a_rerun_with_a_corrected_version_finishes_the_clone(
+    call: Any, source: Path, tmp_path: Path, options: dict[str, Any], version: str, text: str
+) -> None:
+    args = {"repo": f"file://{source}", "dest": str(tmp_path / "c"), **options}
+    assert call("git", version="nowhere", **args)["failed"]
+    assert call("git", version=version, check=True, **args)["changed"]
+    result = call("git", version=version, **args)
+    assert result["changed"] and result["before"] is None
+    assert (tmp_path / "c" / "f").read_text() == text
+    assert not call("git", version=version, **args)["changed"]
+
+
+def test_a_rerun_finishes_a_clone_that_was_killed_during_checkout(
+    call: Any, source: Path, tmp_path: Path
+) -> None:
+    (source / ".gitattributes").write_text("f filter=kill\n")
+    git(source, "add", ".gitattributes")
+    commit(source, "three")
+    killed_git = tmp_path / "killed-git"
+    killed_git.write_text('#!/bin/sh\nexec git -c filter.kill.smudge="kill -9 $$" "$@"\n')
+    killed_git.chmod(0o755)
+    args = {"repo": str(source), "dest": str(tmp_path / "c")}
+    assert call("git", executable=str(killed_git), **args)["failed"]
+    assert (tmp_path / "c" / ".git" / "index.lock").exists()
+    assert call("git", **args)["changed"]
+    assert (tmp_path / "c" / "f").read_text() == "three"
+
+
+def test_a_clone_without_a_checkout_is_finished(call: Any, source: Path, tmp_path: Path) -> None:
+    git(tmp_path, "clone", "--no-checkout", str(source), "c")
+    git(tmp_path / "c", "status")
+    assert call("git", repo=str(source), dest=str(tmp_path / "c"))["changed"]
+    assert (tmp_path / "c" / "f").read_text() == "two"
+
+
+def test_local_changes_are_kept_if_the_index_is_lost(
+    call: Any, source: Path, tmp_path: Path
+) -> None:
+    args = {"repo": str(source), "dest": str(tmp_path / "c")}
+    call("git", **args)
+    (tmp_path / "c" / "f").write_text("mine")
+    (tmp_path / "c" / ".git" / "index").unlink()
+    assert "Local modifications" in call("git", **args)["msg"]
