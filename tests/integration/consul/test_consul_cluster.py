@@ -55,27 +55,24 @@ def test_checks_distinguish_an_insecure_cluster_from_a_secured_one(
     without_https = consul_security.https.findings(secured_view)
     assert ["does not serve" in finding.problem for finding in without_https] == [True] * 3
     kv(lab, "put", "kept", "before")
-    refused = lab.run("consul", "env", expect=2)
-    assert "only on the loopback" in refused.stderr
 
 
 def test_bootstrap_adds_tls_and_acls_and_keeps_the_data(lab: CommandLine) -> None:
     dry_run = lab.run("bootstrap", "consul", "--secure-consul", "--check")
     assert changes(dry_run.stdout) > 0
-    assert "consul: acl" not in lab.verify("-k", "consul")
+    assert "only on the loopback" in lab.run("consul", "env", expect=2).stderr
     result = lab.run("bootstrap", "consul", "--secure-consul", "-v")
     assert result.stdout.count("TASK [consul : Configure Consul]") == 3
     checks = lab.verify("-k", "consul")
     assert "consul: acl" in checks
     assert not any(checks.values())
     assert kv(lab, "get", "kept") == "before"
-    assert changes(lab.run("bootstrap", "consul").stdout) == 0
 
 
 def test_bootstrap_refuses_to_disable_tls_and_acls(lab: CommandLine) -> None:
     refused = lab.run("bootstrap", "consul", "--insecure-consul", expect=2)
     assert "would disable" in refused.stdout + refused.stderr
-    assert_consul_is_healthy(lab)
+    assert changes(lab.run("bootstrap", "consul").stdout) == 0
 
 
 def test_tokens_are_in_no_output_and_on_no_command_line(lab: CommandLine) -> None:

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -21,7 +22,7 @@ from provision.machines.docker.driver import DockerDriver
 from provision.machines.docker.network import network_name
 from provision.machines.docker.node import volume_names
 from provision.machines.driver import ClusterSpec, MachineSpec, MachineState
-from tests.integration.conftest import START_DOCKER, image_with_docker
+from tests.integration.conftest import START_DOCKER, Lab, image_with_docker, new_lab
 
 pytestmark = pytest.mark.node
 
@@ -46,6 +47,17 @@ def ignore_progress(_machine: str, _line: str) -> None:
 def prepare(lab: Any, *specs: MachineSpec) -> ClusterSpec:
     lab.driver.prepare(lab.cluster, specs, ignore_progress)
     return lab.cluster
+
+
+@pytest.fixture(scope="module")
+def shared_lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """Provide a cluster with one node. Each test must leave the node running."""
+    lab = new_lab(tmp_path_factory.mktemp("shared"))
+    try:
+        lab.grow(1)
+        yield lab
+    finally:
+        lab.destroy()
 
 
 def test_nodes_created_in_parallel_accept_plain_ssh(fresh_lab: Any) -> None:
@@ -85,13 +97,13 @@ def test_cpu_and_memory_limits_apply_inside_a_node(fresh_lab: Any) -> None:
     assert int(quota.split()[0]) == 50_000
 
 
-def test_a_node_cannot_set_the_hosts_clock(fresh_lab: Any) -> None:
+def test_a_node_cannot_set_the_hosts_clock(shared_lab: Any) -> None:
     """Even setting the time zone can change the clock; see "warping" in settimeofday(2)."""
-    (node,) = fresh_lab.grow(1)
+    (node,) = shared_lab.nodes
     image = docker.from_env().containers.get(node.name).image
     assert image is not None
     output = ssh(
-        fresh_lab.store.ssh_config, node.name, "date -s now 2>&1 || grep CapBnd /proc/1/status"
+        shared_lab.store.ssh_config, node.name, "date -s now 2>&1 || grep CapBnd /proc/1/status"
     )
     assert "cannot set date: Operation not permitted" in output
     assert not int(output.split()[-1], 16) >> capabilities.NAMES.index("SYS_TIME") & 1
@@ -108,20 +120,20 @@ def test_a_node_cannot_set_the_hosts_clock(fresh_lab: Any) -> None:
         )
 
 
-def test_a_restarted_node_keeps_its_address_identity_and_data(fresh_lab: Any) -> None:
-    (node,) = fresh_lab.grow(1)
-    config = fresh_lab.store.ssh_config
+def test_a_restarted_node_keeps_its_address_identity_and_data(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
+    config = shared_lab.store.ssh_config
     machine_id = ssh(
         config, node.name, "echo kept > /root/f; echo kept > /var/lib/docker/f; cat /etc/machine-id"
     )
     ssh(config, node.name, "echo 192.0.2.7 elsewhere >> /etc/hosts")
     for kill in (False, True):
-        fresh_lab.driver.stop(fresh_lab.cluster, node.name, kill=kill)
-        (machine,) = fresh_lab.driver.machines(fresh_lab.cluster)
+        shared_lab.driver.stop(shared_lab.cluster, node.name, kill=kill)
+        (machine,) = shared_lab.driver.machines(shared_lab.cluster)
         assert machine.state is MachineState.STOPPED
         with pytest.raises(MachineError, match="exited"):
-            fresh_lab.driver.endpoint(fresh_lab.cluster, node.name)
-        endpoint = fresh_lab.driver.start(fresh_lab.cluster, node.name)
+            shared_lab.driver.endpoint(shared_lab.cluster, node.name)
+        endpoint = shared_lab.driver.start(shared_lab.cluster, node.name)
         assert endpoint == node.endpoint
         files = ssh(config, node.name, "cat /etc/machine-id /root/f /var/lib/docker/f")
         assert files.split() == [machine_id.strip(), "kept", "kept"]
@@ -130,9 +142,9 @@ def test_a_restarted_node_keeps_its_address_identity_and_data(fresh_lab: Any) ->
         ssh(config, node.name, f"cd {create_cgroup}")
 
 
-def test_a_rebooted_node_starts_again(fresh_lab: Any) -> None:
-    (node,) = fresh_lab.grow(1)
-    ssh(fresh_lab.store.ssh_config, node.name, "systemd-run --on-active=1 systemctl reboot")
+def test_a_rebooted_node_starts_again(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
+    ssh(shared_lab.store.ssh_config, node.name, "systemd-run --on-active=1 systemctl reboot")
     container = docker.from_env().containers.get(node.name)
     first_start = container.attrs["State"]["StartedAt"]
     deadline = time.monotonic() + 180
@@ -140,20 +152,20 @@ def test_a_rebooted_node_starts_again(fresh_lab: Any) -> None:
         assert time.monotonic() < deadline, "the node did not start again"
         time.sleep(0.2)
         container.reload()
-    fresh_lab.driver.create(fresh_lab.cluster, fresh_lab.spec(1), ignore_progress)
-    assert ssh(fresh_lab.store.ssh_config, node.name, "hostname").strip() == node.name
+    shared_lab.driver.create(shared_lab.cluster, shared_lab.spec(1), ignore_progress)
+    assert ssh(shared_lab.store.ssh_config, node.name, "hostname").strip() == node.name
 
 
-def test_creating_a_node_twice_changes_nothing(fresh_lab: Any) -> None:
-    (node,) = fresh_lab.grow(1)
+def test_creating_a_node_twice_changes_nothing(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
     container = docker.from_env().containers.get(node.name)
     assert (
-        fresh_lab.driver.create(fresh_lab.cluster, fresh_lab.spec(1), ignore_progress)
+        shared_lab.driver.create(shared_lab.cluster, shared_lab.spec(1), ignore_progress)
         == node.endpoint
     )
     same_container = docker.from_env().containers.get(node.name)
     assert same_container.attrs["State"]["StartedAt"] == container.attrs["State"]["StartedAt"]
-    assert fresh_lab.driver.endpoint(fresh_lab.cluster, node.name) == node.endpoint
+    assert shared_lab.driver.endpoint(shared_lab.cluster, node.name) == node.endpoint
 
 
 @pytest.mark.parametrize("damage", ["never started", "stopped", "ssh stopped", "container lost"])
@@ -184,25 +196,25 @@ def test_create_completes_an_unfinished_machine(
 
 
 def test_a_node_keeps_its_address_when_its_network_is_recreated(
-    fresh_lab: Any, engine: docker.DockerClient
+    shared_lab: Any, engine: docker.DockerClient
 ) -> None:
-    (node,) = fresh_lab.grow(1)
+    (node,) = shared_lab.nodes
     engine.containers.get(node.name).stop()
-    engine.networks.get(network_name(fresh_lab.store.name)).remove()
-    fresh_lab.driver.prepare(fresh_lab.cluster, [fresh_lab.spec(1)], ignore_progress)
-    endpoint = fresh_lab.driver.create(fresh_lab.cluster, fresh_lab.spec(1), ignore_progress)
+    engine.networks.get(network_name(shared_lab.store.name)).remove()
+    shared_lab.driver.prepare(shared_lab.cluster, [shared_lab.spec(1)], ignore_progress)
+    endpoint = shared_lab.driver.create(shared_lab.cluster, shared_lab.spec(1), ignore_progress)
     assert endpoint == node.endpoint
 
 
 def test_start_restores_the_address_of_a_node_that_was_connected_with_another_one(
-    fresh_lab: Any, engine: docker.DockerClient
+    shared_lab: Any, engine: docker.DockerClient
 ) -> None:
-    (node,) = fresh_lab.grow(1)
-    network = engine.networks.get(network_name(fresh_lab.store.name))
+    (node,) = shared_lab.nodes
+    network = engine.networks.get(network_name(shared_lab.store.name))
     free_address = subnets.address(docker_network.subnet_of(network), 77)
     network.disconnect(node.name)
     network.connect(node.name, ipv4_address=free_address)
-    assert fresh_lab.driver.start(fresh_lab.cluster, node.name) == node.endpoint
+    assert shared_lab.driver.start(shared_lab.cluster, node.name) == node.endpoint
 
 
 def test_a_failed_boot_reports_the_node_and_its_last_log_lines(
@@ -256,12 +268,12 @@ def test_resources_that_provision_did_not_create_are_refused_and_kept(
         resource.remove()
 
 
-def test_destroy_refuses_a_machine_of_another_cluster(fresh_lab: Any, tmp_path: Path) -> None:
-    (node,) = fresh_lab.grow(1)
-    cluster = fresh_lab.cluster
+def test_destroy_refuses_a_machine_of_another_cluster(shared_lab: Any, tmp_path: Path) -> None:
+    (node,) = shared_lab.nodes
+    cluster = shared_lab.cluster
     other_cluster = ClusterSpec("other", tmp_path, cluster.public_key, cluster.private_key)
     with pytest.raises(UsageError, match=f"belongs to cluster {cluster.name}"):
-        fresh_lab.driver.destroy(other_cluster, node.name)
+        shared_lab.driver.destroy(other_cluster, node.name)
 
 
 def test_prepare_refuses_a_subnet_that_overlaps_another_network(

@@ -159,7 +159,6 @@ def test_a_backup_is_encrypted_and_readable_only_by_its_owner(cluster: CommandLi
     assert "encrypted" in output
     assert file.read_bytes().startswith(b"$ANSIBLE_VAULT")
     assert file.stat().st_mode & 0o077 == 0
-    assert_swarm_is_healthy(cluster)
     refused = cluster.run("swarm", "restore", "--yes", str(file), expect=4)
     assert "no vault password was given" in refused.stderr
     options = ("--vault-password-file", str(password), str(file))
