@@ -24,10 +24,10 @@ def pytest_unconfigure() -> None:
 
 
 class SharedNodesScheduling(LoadFileScheduling):  # type: ignore[misc]  # xdist has no types
-    """Run each file on one worker. Keep the files in docker_modules together: they share nodes."""
+    """Run each file on one worker. Keep the files in agent/docker together: they share nodes."""
 
     def _split_scope(self, nodeid: str) -> str:
-        folder = "tests/integration/docker_modules/"
+        folder = "tests/integration/agent/docker/"
         return folder if nodeid.startswith(folder) else nodeid.partition("::")[0]
 
 

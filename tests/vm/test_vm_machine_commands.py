@@ -1,6 +1,6 @@
 """Run `provision machine` commands on a VM, as users of docker-machine do.
 
-tests/integration/machine_commands tests every option on container nodes. The tests in this file
+tests/integration/cluster/machine tests every option on container nodes. The tests in this file
 cover behavior that depends on the driver. They share the last machine, which the last test removes.
 """
 

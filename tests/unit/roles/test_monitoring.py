@@ -149,6 +149,7 @@ def test_each_alert_has_a_summary_a_severity_and_a_test() -> None:
     assert len(rules) == 10
     assert all(rule["annotations"]["summary"] and rule["labels"]["severity"] for rule in rules)
     alert_tests = "".join(
-        file.read_text() for file in Path(ROOT, "tests/integration/monitoring").glob("*_test.yml")
+        file.read_text()
+        for file in Path(ROOT, "tests/integration/cluster/monitoring").glob("*_test.yml")
     )
     assert [r["alert"] for r in rules if f"alertname: {r['alert']}" not in alert_tests] == []

@@ -21,8 +21,8 @@ import docker
 import pytest
 from docker.types import IPAMConfig, IPAMPool
 
+from tests.integration.cluster.machine.conftest import Cli
 from tests.integration.command_line import changes
-from tests.integration.machine_commands.conftest import Cli
 
 pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(900)]
 

@@ -36,7 +36,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
     """Create and bootstrap three managers, and remove them after the tests."""
     cluster = CommandLine(tmp_path_factory.mktemp("workspace"), f"n{uuid.uuid4().hex[:6]}")
     size = ("--cpus", "1", "--memory", "1024", "--driver", "docker")
-    # tests/integration/cluster_store uses the same baked image.
+    # tests/integration/cluster/cluster_store uses the same baked image.
     first = ("--nodes", "1", "--node-release", "1=bullseye", "-e", "docker_source=distribution")
     others = ("--nodes", "3", "--managers", "3", "--node-release", f"{cluster.node(3)}=13")
     try:

@@ -30,7 +30,7 @@ from provision.runner.run import run
 from provision.transport.dask import worker
 from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Sessions
-from tests.integration.dask.conftest import DaskCluster, start
+from tests.integration.transport.dask.conftest import DaskCluster, start
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(300)]
 

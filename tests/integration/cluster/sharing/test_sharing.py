@@ -16,8 +16,8 @@ import pytest
 import yaml
 
 from provision.verify.consul_tokens import ConsulTokens
+from tests.integration.cluster.sharing.conftest import SharedCluster, Workspace
 from tests.integration.command_line import changes
-from tests.integration.sharing.conftest import SharedCluster, Workspace
 
 pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(1800)]
 

@@ -39,7 +39,7 @@ VERSION = "7.0.20r163906"
 HOME = Path(os.environ["VBOX_USER_HOME"])
 REGISTRY = HOME / "registry.json"
 LABEL = "provision.test.virtualbox"
-IMAGES = Path(__file__).parents[3] / "images"
+IMAGES = Path(__file__).parents[4] / "images"
 
 # Settings of Vagrant that this program stores but does not apply.
 SETTINGS = {

@@ -2,7 +2,7 @@
 
 Drills are slow because of the swarm's timeouts. It reports a lost manager after at least 9 seconds,
 and moves the tasks of a lost leader after 35. `consul-leader` runs on the cluster of
-tests/integration/consul. `rolling-restart` is the slowest drill, and runs only in the soak test.
+the Consul tests. `rolling-restart` is the slowest drill, and runs only in the soak test.
 """
 
 from __future__ import annotations
