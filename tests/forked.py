@@ -79,4 +79,4 @@ def _run_command(command: list[str], cwd: Path, env: dict[str, str], files: Sequ
     try:
         main(command[1:])
     finally:
-        atexit._run_exitfuncs()  # multiprocessing would skip them
+        atexit._run_exitfuncs()  # multiprocessing skips exit handlers.

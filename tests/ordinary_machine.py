@@ -1,4 +1,6 @@
-"""python -m tests.ordinary_machine: run `make demo` on a plain Debian machine as an ordinary user.
+"""Run `make demo` on a plain Debian machine as an ordinary user.
+
+    python -m tests.ordinary_machine
 
 The machine is a QEMU VM made from Debian packages: systemd, cgroup v2, Debian's kernel, and a user
 with sudo who is in no other group. The checkout's last commit is cloned in it.
@@ -52,13 +54,13 @@ printf '127.0.0.1 localhost\\n127.0.1.1 ordinary\\n' >/etc/hosts
 update-ca-certificates
 """
 
-FACTS = """
+PRINT_FACTS = """
 . /etc/os-release
 echo "$PRETTY_NAME, kernel $(uname -r), $(stat -f -c %T /sys/fs/cgroup), $(python3 --version)"
 id
 """
 
-FOREIGN_FILES = f"find ~ ! -user {USER} -print -quit"
+FIND_FOREIGN_FILE = f"find ~ ! -user {USER} -print -quit"
 
 
 @dataclass(frozen=True)
@@ -107,18 +109,18 @@ class Guest:
             assert process.stdout is not None
             for line in process.stdout:
                 lines.append(line)
-                click.echo(f"[{clock(time.monotonic() - started)}] {line}", nl=False)
+                click.echo(f"[{format_duration(time.monotonic() - started)}] {line}", nl=False)
         if process.returncode:
             raise click.ClickException(f"exit code {process.returncode}: {script.strip()}")
         return "".join(lines)
 
 
-def clock(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration as minutes and seconds."""
     return f"{int(seconds) // 60:02}:{int(seconds) % 60:02}"
 
 
-def as_root(*command: str) -> None:
+def run_as_root(*command: str) -> None:
     """Run a command as root."""
     subprocess.run([*(["sudo"] if os.geteuid() else []), *command], check=True)
 
@@ -127,14 +129,14 @@ def make_disk(folder: Path, release: str) -> None:
     """Create a disk image with a Debian root file system, and copy its kernel next to it."""
     mirror = host_mirror(release)
     if mirror is None:
-        raise click.ClickException("apt's sources on this machine name no Debian mirror")
+        raise click.ClickException("this machine's apt sources contain no Debian mirror")
     root, disk = folder / "root", folder / "disk.img"
     subprocess.run(
         ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True
     )
     # Networks that inspect TLS need their own certificate authority and pip settings.
     copies = [("/usr/local/share/ca-certificates", "/usr/local/share"), ("/etc/pip.conf", "/etc")]
-    as_root(
+    run_as_root(
         "mmdebstrap",
         "--variant=minbase",
         f"--include={PACKAGES}",
@@ -148,10 +150,10 @@ def make_disk(folder: Path, release: str) -> None:
         *mirror.lines,
     )
     for name in ("vmlinuz", "initrd.img"):
-        as_root("install", "-m", "0644", str(root / name), str(folder / name))
-    as_root("mke2fs", "-q", "-t", "ext4", "-d", str(root), str(disk), "24G")
-    as_root("rm", "-rf", str(root))
-    as_root("chown", str(os.geteuid()), str(disk))
+        run_as_root("install", "-m", "0644", str(root / name), str(folder / name))
+    run_as_root("mke2fs", "-q", "-t", "ext4", "-d", str(root), str(disk), "24G")
+    run_as_root("rm", "-rf", str(root))
+    run_as_root("chown", str(os.geteuid()), str(disk))
 
 
 @contextmanager
@@ -197,9 +199,11 @@ def clone(guest: Guest) -> None:
 
 
 @click.command()
-@click.option("--release", default="trixie", show_default=True, help="Debian's codename.")
-@click.option("--memory", default=7000, show_default=True, help="MiB of the VM.")
-@click.option("--command", default="make demo", show_default=True, help="What to run in the clone.")
+@click.option("--release", default="trixie", show_default=True, help="Debian release codename.")
+@click.option("--memory", default=7000, show_default=True, help="VM memory in MiB.")
+@click.option(
+    "--command", default="make demo", show_default=True, help="Command to run in the clone."
+)
 def main(release: str, memory: int, command: str) -> None:
     """Run `make demo` on a plain Debian machine as an ordinary user with sudo."""
     tools = ("qemu-system-x86_64", "mmdebstrap")
@@ -211,12 +215,12 @@ def main(release: str, memory: int, command: str) -> None:
         folder = Path(name)
         make_disk(folder, release)
         with boot(folder, memory) as guest:
-            facts = guest.run(FACTS)
+            facts = guest.run(PRINT_FACTS)
             clone(guest)
             started = time.monotonic()
             guest.run(f"cd provision && {command}")
-            duration = clock(time.monotonic() - started)
-            if foreign_file := guest.run(FOREIGN_FILES):
+            duration = format_duration(time.monotonic() - started)
+            if foreign_file := guest.run(FIND_FOREIGN_FILE):
                 raise click.ClickException(f"this file does not belong to {USER}: {foreign_file}")
     click.secho(f"`{command}` passed in {duration} on {facts.splitlines()[0]}", fg="green")
 

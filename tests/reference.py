@@ -9,7 +9,7 @@ from typing import Any
 from provision.agent.spec import Param, Spec
 from provision.cli.known_settings import SETTINGS
 from provision.playbook.keywords import KEYWORDS
-from provision.runner.catalog import catalog as every_module
+from provision.runner.catalog import catalog as module_catalog
 from provision.templating.filters import FILTERS
 from provision.templating.lookups import LOOKUPS
 from provision.templating.tests import TESTS
@@ -60,7 +60,7 @@ def _keywords() -> Iterator[str]:
 
 
 def _modules() -> Iterator[str]:
-    catalog = every_module()
+    catalog = module_catalog()
     specs: list[Spec] = []
     for name in catalog.names():
         spec = catalog.find(name)
@@ -85,7 +85,9 @@ def _modules() -> Iterator[str]:
             yield from _table(("parameter", "type", "default", ""), _params(spec.params, ""))
         if spec.refused:
             yield ""
-            yield from _table(("not supported", ""), ((f"`{n}`", why) for n, why in spec.refused))
+            yield from _table(
+                ("not supported", ""), ((f"`{n}`", reason) for n, reason in spec.refused)
+            )
         if spec.returns:
             yield ""
             yield from _table(("returns", ""), ((f"`{n}`", text) for n, text in spec.returns))
@@ -160,18 +162,18 @@ def _with_results(page: str) -> str:
 
 
 def _replace_table(
-    page: str, name: str, head: tuple[str, ...], rows: Iterable[tuple[Any, ...]]
+    page: str, name: str, header: tuple[str, ...], rows: Iterable[tuple[Any, ...]]
 ) -> str:
     before, begin, rest = page.partition(f"<!-- {name}: begin -->")
     _, end, after = rest.partition(f"<!-- {name}: end -->")
     assert begin and end, "the page has no markers for this table"
-    table = "\n".join(_table(head, rows))
+    table = "\n".join(_table(header, rows))
     return f"{before}{begin}\n{table}\n{end}{after}"
 
 
-def _table(head: tuple[str, ...], rows: Iterable[tuple[Any, ...]]) -> Iterator[str]:
-    yield "| " + " | ".join(head) + " |"
-    yield "| " + " | ".join("---" for _ in head) + " |"
+def _table(header: tuple[str, ...], rows: Iterable[tuple[Any, ...]]) -> Iterator[str]:
+    yield "| " + " | ".join(header) + " |"
+    yield "| " + " | ".join("---" for _ in header) + " |"
     for row in rows:
         yield "| " + " | ".join(str(cell).replace("|", "\\|").strip() for cell in row) + " |"
 

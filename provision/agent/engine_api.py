@@ -113,11 +113,11 @@ class Engine:
             EngineError: the Engine answered with an error.
             ModuleFailed: the Engine cannot be reached, or did not answer within the timeout.
         """
-        return _decoded(*self._fetch(method, path, query, body, headers))
+        return _decoded(*self.fetch(method, path, query, body, headers))
 
     def raw(self, path: str, query: Optional[Query] = None) -> bytes:
         """Return the answer as bytes, for answers that are not JSON, such as a container's logs."""
-        return self._fetch("GET", path, query, None)[1]
+        return self.fetch("GET", path, query)[1]
 
     def waiting(self) -> Engine:
         """Return a client without a timeout, for calls that block until an operation ends."""
@@ -138,7 +138,8 @@ class Engine:
         target = f"/v{self._negotiate_version()}{path}"
         connection = self._connect()
         try:
-            answer = self._send(connection, method, target + _query(query), body, headers or {})
+            url = target + query_string(query)
+            answer = self._send(connection, method, url, body, headers or {})
             self.calls.append(f"{method} {target} {answer.status}")
             if answer.status >= 400:
                 reason = _reason(answer.status, answer.read())
@@ -152,14 +153,19 @@ class Engine:
             raise
         return connection, answer
 
-    def _fetch(
+    def fetch(
         self,
         method: str,
         path: str,
-        query: Optional[Query],
-        body: Body,
+        query: Optional[Query] = None,
+        body: Body = None,
         headers: Optional[Mapping[str, str]] = None,
     ) -> Tuple[str, bytes]:
+        """Send a request, and return the answer's content type and body.
+
+        Override this method to use another transport, and encode ``query`` with ``query_string``.
+        Only ``open``, ``version`` and ``waiting`` bypass it, because they need a connection.
+        """
         from http.client import HTTPException
 
         connection, answer = self.open(method, path, query, body, headers)
@@ -254,7 +260,8 @@ def segment(name: str) -> str:
     return quote(name, safe="")
 
 
-def _query(query: Optional[Query]) -> str:
+def query_string(query: Optional[Query]) -> str:
+    """Return the encoded query with its ``?``, or "" if it is empty."""
     pairs = {key: _query_value(value) for key, value in (query or {}).items() if value is not None}
     return "?" + urlencode(pairs) if pairs else ""
 

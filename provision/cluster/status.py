@@ -18,7 +18,7 @@ from provision.cluster.sharing.origin import Origin
 from provision.terminal import clean, quantity
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, consul_api, engine_api, services, swarm
+from provision.verify.checks import consul, consul_api, services, swarm
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, NoAnswer, Node
 from provision.verify.nodes import UnreachableNodes
@@ -291,9 +291,7 @@ def _check(view: ClusterView, check: Check) -> CheckStatus:
 def _ask_node(view: ClusterView, node: Node, row: NodeStatus) -> NodeStatus:
     """Ask a node's Docker Engine and Consul agent, and return its complete row."""
     try:
-        info: dict[str, Any] = engine_api.engine_request(
-            view, node, "/info", "ask its Docker Engine"
-        )
+        info: dict[str, Any] = view.engine(node, "ask its Docker Engine").get("/info")
         # "Debian GNU/Linux 12 (bookworm) (containerized)"
         system = re.sub(r" GNU/Linux| *\([^)]*\)", "", str(info.get("OperatingSystem") or "-"))
         member = info.get("Swarm") or {}

@@ -24,7 +24,7 @@ def provision(
         expect: the expected exit code; None accepts any.
         env: variables to add to this process's environment.
     """
-    # where the command stores its clusters
+    # The command stores its clusters in this folder.
     (folder / ".provision").mkdir(mode=0o700, exist_ok=True)
     environment = {**os.environ, "NO_COLOR": "1", **(env or {})}
     result = forked.run(arguments, cwd=folder, env=environment, timeout=timeout)
@@ -39,5 +39,5 @@ def provision(
 def changes(output: str) -> int:
     """Return how many tasks changed something, according to the output of a command's phases."""
     counts = re.findall(r" (no|\d+) changes?\b", output)
-    assert counts, f"no phase shows its changes:\n{output}"
+    assert counts, f"no phase reports a number of changes:\n{output}"
     return sum(int(count) for count in counts if count != "no")

@@ -48,7 +48,7 @@ FILE_ORDER = (
 )
 """Test files that take minutes, and therefore start first.
 
-Drills and tests of faults mostly wait for timeouts, so the files in compat/ run at the same time.
+Drills and fault tests mostly wait for timeouts, so the files in compat/ run at the same time.
 """
 
 
@@ -90,7 +90,7 @@ def fast_key_exchange(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None
 
 @dataclass(frozen=True)
 class RealNode:
-    """A node that has booted, with what a test needs to connect to it."""
+    """A running node and its connection settings."""
 
     name: str
     endpoint: Endpoint

@@ -21,20 +21,20 @@ class MachineCli:
     """The ``provision`` command in a folder of its own.
 
     Parameters:
-        home: environment variables of all commands.
-        patience: timeout of a command in seconds.
+        variables: environment variables for all commands.
+        timeout: the time limit per command in seconds.
     """
 
     folder: Path
-    home: Mapping[str, str] = field(default_factory=dict)
-    patience: float = 300
+    variables: Mapping[str, str] = field(default_factory=dict)
+    timeout: float = 300
 
     def run(
         self, *arguments: str, expect: int = 0, env: Mapping[str, str] | None = None
     ) -> subprocess.CompletedProcess[str]:
-        environment = {**self.home, **(env or {})}
+        environment = {**self.variables, **(env or {})}
         return provision(
-            *arguments, folder=self.folder, expect=expect, timeout=self.patience, env=environment
+            *arguments, folder=self.folder, expect=expect, timeout=self.timeout, env=environment
         )
 
     def machine(self, *arguments: str, **keywords: Any) -> str:
@@ -48,8 +48,8 @@ class MachineCli:
             cwd=self.folder,
             capture_output=True,
             text=True,
-            timeout=self.patience,
-            env={**os.environ, **self.home},
+            timeout=self.timeout,
+            env={**os.environ, **self.variables},
         )
         assert result.returncode == 0, result.stdout + result.stderr
         return result.stdout.strip()

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 from tests.soak.cluster import SoakCluster, SoakFailure
-from tests.soak.kills import kill_through_a_life
+from tests.soak.kills import run_life_cycle_with_kills
 from tests.soak.model import KINDS, Limits, initial_state
 from tests.soak.plan import plan
 from tests.soak.results import RESULTS, Outcome, append
@@ -29,7 +29,7 @@ from tests.soak.run import soak
 @click.option("--driver", default="auto", show_default=True)
 @click.option("--kinds", default=",".join(KINDS), help="Kinds of operations, separated by commas.")
 @click.option("--cluster", default="soak", show_default=True, help="Name of the cluster.")
-@click.option("--folder", type=click.Path(path_type=Path), help="Folder for its state and the log.")
+@click.option("--folder", type=click.Path(path_type=Path), help="Folder for the state and the log.")
 @click.option("--keep", is_flag=True, help="Keep the cluster. After a failure it is always kept.")
 @click.option(
     "--resume",
@@ -47,7 +47,7 @@ from tests.soak.run import soak
     "--results",
     type=click.Path(path_type=Path),
     default=RESULTS,
-    help="Append the outcome of each fault; docs/reliability.md is generated from the default.",
+    help="Append the outcome of each fault to this file. docs/reliability.md uses the default.",
 )
 @click.option(
     "--lives",
@@ -82,7 +82,7 @@ def main(
     signal.signal(signal.SIGINT, signal.default_int_handler)
     chosen_seed = random.SystemRandom().randrange(10_000) if seed is None else seed
     if lives:
-        _kill_through_lives(chosen_seed, lives, cluster, folder, results)
+        _run_life_cycles(chosen_seed, lives, cluster, folder, results)
         return
     start = initial_state(Limits(least=min(3, nodes), most=most), nodes)
     try:
@@ -124,9 +124,7 @@ def main(
         raise click.ClickException(f"seed {chosen_seed}: checks failed or writes were lost")
 
 
-def _kill_through_lives(
-    seed: int, lives: int, name: str, folder: Path | None, results: Path
-) -> None:
+def _run_life_cycles(seed: int, lives: int, name: str, folder: Path | None, results: Path) -> None:
     """Create, change and remove several small clusters in turn, and kill every command."""
     failures = []
     for number in range(seed, seed + lives):
@@ -140,7 +138,7 @@ def _kill_through_lives(
             append(outcome, results)
 
         try:
-            kill_through_a_life(cluster, number, report)
+            run_life_cycle_with_kills(cluster, number, report)
         except SoakFailure as failure:
             failures.append(f"seed {number}: {failure}")
         click.echo(f"seed {number}: {len(outcomes)} kills, log: {cluster.log}")

@@ -22,7 +22,7 @@ from tests.integration.command_line import provision
 if TYPE_CHECKING:
     from tests.soak.model import Kill
 
-PROBE_IMAGE = Path(__file__).parents[2] / "playbooks" / "verify.yml"
+PROBE_IMAGE_PLAYBOOK = Path(__file__).parents[2] / "playbooks" / "verify.yml"
 """The playbook that builds the image of the services."""
 
 COMMAND_TIMEOUT = 1800
@@ -31,7 +31,7 @@ COMMAND_TIMEOUT = 1800
 KILL_TIMEOUT = 120
 """Seconds within which a command has to end after a signal."""
 
-USUAL_DURATION = 8.0
+DEFAULT_DURATION = 8.0
 """The assumed duration in seconds of a command that has never completed."""
 
 
@@ -40,7 +40,7 @@ class SoakFailure(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
+class RunningCommand:
     """A ``provision`` command that was started."""
 
     arguments: Sequence[str]
@@ -108,7 +108,7 @@ class SoakCluster:
         self.durations[" ".join(arguments)] = time.monotonic() - began
         return output
 
-    def start(self, *arguments: str) -> Running:
+    def start(self, *arguments: str) -> RunningCommand:
         """Start a ``provision`` command in its own process group, as a terminal does."""
         output = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115 - `finish` closes it
         process = subprocess.Popen(
@@ -121,9 +121,9 @@ class SoakCluster:
             env=dict(os.environ, NO_COLOR="1"),
             start_new_session=True,
         )
-        return Running(arguments, process, output, time.monotonic())
+        return RunningCommand(arguments, process, output, time.monotonic())
 
-    def finish(self, running: Running, note: str = "") -> tuple[int, str]:
+    def finish(self, running: RunningCommand, note: str = "") -> tuple[int, str]:
         """Wait for a started command, and return its exit code and its output."""
         code = running.process.wait(COMMAND_TIMEOUT)
         running.output.seek(0)
@@ -180,7 +180,7 @@ class SoakCluster:
         Raises:
             SoakFailure: the command failed before the signal, or did not end after it.
         """
-        seconds = kill.moment * self.durations.get(" ".join(arguments), USUAL_DURATION)
+        seconds = kill.moment * self.durations.get(" ".join(arguments), DEFAULT_DURATION)
         running = self.start(*arguments)
         process = running.process
         try:

@@ -138,7 +138,7 @@ def cut_ssh_during_a_copy(soak: SoakCluster, node: int) -> None:
         soak, node, "ls -A /root/large; stat -c %s /root/large/file; rm -r /root/large"
     )
     if content.split() != ["file", str(source.stat().st_size)]:
-        raise SoakFailure(f"after a copy that was cut and repeated, the folder contains {content}")
+        raise SoakFailure(f"after an interrupted and repeated copy, the folder contains {content}")
 
 
 def full_disk_of_consul(soak: SoakCluster, node: int) -> None:
@@ -199,7 +199,7 @@ def read_only_configuration(soak: SoakCluster, node: int) -> None:
     )
     try:
         if soak.finish(soak.start("bootstrap"))[0] == 0:
-            raise SoakFailure("bootstrap succeeds although it cannot write the configuration")
+            raise SoakFailure("bootstrap succeeded although it could not write the configuration")
     finally:
         _run_on_node(soak, node, "umount /etc")
 
@@ -312,7 +312,9 @@ def one_silent_host_of_twenty(soak: SoakCluster, node: int) -> None:
     finally:
         _run_on_node(soak, node, f"iptables -w -D {rule}")
     if code != 4 or output.count("ok=1 ") != 19:
-        raise SoakFailure(f"with one silent host, the play ends with exit code {code}\n{output}")
+        raise SoakFailure(
+            f"with one unresponsive host, the play ended with exit code {code}\n{output}"
+        )
     _run_on_node(soak, node, "/usr/sbin/sshd -p 2299 -o PidFile=/root/sshd")
     try:
         soak.run(*arguments)
@@ -325,7 +327,7 @@ def two_commands_at_once(soak: SoakCluster, node: int) -> None:
     commands = [soak.start("bootstrap"), soak.start("bootstrap")]
     codes = [soak.finish(running)[0] for running in commands]
     if sorted(codes) != [0, 2]:
-        raise SoakFailure(f"two commands at once end with exit codes {codes}")
+        raise SoakFailure(f"two concurrent commands ended with exit codes {codes}")
 
 
 def deleted_state(soak: SoakCluster, node: int) -> None:
@@ -412,7 +414,7 @@ def failed_join(soak: SoakCluster, node: int) -> None:
     )
 
 
-def _damage(script: str) -> Callable[[SoakCluster, int], object]:
+def _shell_fault(script: str) -> Callable[[SoakCluster, int], object]:
     """Return a function that causes a fault by running a shell script on the node."""
     return lambda soak, node: _run_on_node(soak, node, script, check=False)
 
@@ -443,12 +445,12 @@ FAULTS: Mapping[str, Fault] = {
     "SSH connections cut during a command": Fault(cut_ssh_during_a_command),
     "SSH connection cut while a file is copied": Fault(cut_ssh_during_a_copy),
     "sshd restarted during a command": Fault(restarted_sshd_during_a_command),
-    "sshd stopped": Fault(_damage("systemctl stop ssh")),
-    "Docker Engine stopped": Fault(_damage("systemctl stop docker.socket docker")),
-    "Consul stopped": Fault(_damage("systemctl stop consul")),
-    "Consul's data lost on one node": Fault(_damage(LOST_CONSUL_DATA)),
-    "a manager's data damaged": Fault(_damage(DAMAGED_RAFT), managers=True),
-    "one node left the swarm": Fault(_damage("docker swarm leave --force")),
+    "sshd stopped": Fault(_shell_fault("systemctl stop ssh")),
+    "Docker Engine stopped": Fault(_shell_fault("systemctl stop docker.socket docker")),
+    "Consul stopped": Fault(_shell_fault("systemctl stop consul")),
+    "Consul's data lost on one node": Fault(_shell_fault(LOST_CONSUL_DATA)),
+    "a manager's data damaged": Fault(_shell_fault(DAMAGED_RAFT), managers=True),
+    "one node left the swarm": Fault(_shell_fault("docker swarm leave --force")),
     "a manager's join failed halfway": Fault(failed_join, managers=True),
     "disk full where Consul keeps its data": Fault(full_disk_of_consul),
     "disk of the controller full": Fault(full_disk_of_the_controller),
@@ -524,7 +526,7 @@ def _playbook(soak: SoakCluster, node: int, tasks: Sequence[object]) -> Path:
 
 
 def _disturb(soak: SoakCluster, arguments: tuple[str, ...], disturb: Callable[[], object]) -> None:
-    """Disturb a command halfway. If it fails, run it again."""
+    """Call ``disturb`` halfway through a command. If the command fails, run it again."""
     running = soak.start(*arguments)
     time.sleep(soak.durations.get(" ".join(arguments), 6.0) / 2)
     disturb()

@@ -13,7 +13,7 @@ from tests.soak.cluster import SoakCluster, SoakFailure
 from tests.soak.model import SIGNALS, Kill
 from tests.soak.results import Outcome
 
-MOST_KILLS = 8
+MAX_KILLS = 8
 """The maximum number of kills before a command is allowed to complete."""
 
 KEPT = "kept"
@@ -41,7 +41,9 @@ CHANGES = (
 """Commands that must not lose data."""
 
 
-def kill_through_a_life(cluster: SoakCluster, seed: int, report: Callable[[Outcome], None]) -> None:
+def run_life_cycle_with_kills(
+    cluster: SoakCluster, seed: int, report: Callable[[Outcome], None]
+) -> None:
     """Create, change and remove a cluster; kill each command several times before it completes.
 
     Parameters:
@@ -62,7 +64,7 @@ def kill_through_a_life(cluster: SoakCluster, seed: int, report: Callable[[Outco
     cluster.run("consul", "backup", "kept.snap")
     (cluster.folder / "consul").write_bytes(cluster.read(1, "$(command -v consul)"))
     for step in CHANGES:
-        complete(step, lambda: lost(cluster))
+        complete(step, lambda: lost_data(cluster))
     complete(DOWN, lambda: leftovers(cluster))
 
 
@@ -80,7 +82,7 @@ def _complete(
         check: the function that lists lost data or leftover resources afterwards.
     """
     cluster.kills.extend(
-        Kill(rng.choice(SIGNALS), rng.random()) for _ in range(rng.randint(1, MOST_KILLS))
+        Kill(rng.choice(SIGNALS), rng.random()) for _ in range(rng.randint(1, MAX_KILLS))
     )
     cluster.killed.clear()
     began = time.monotonic()
@@ -113,8 +115,8 @@ def _complete(
         raise SoakFailure(f"after `{' '.join(step.arguments)}` was killed: {', '.join(findings)}")
 
 
-def lost(cluster: SoakCluster) -> Iterator[str]:
-    """Yield the names of lost data."""
+def lost_data(cluster: SoakCluster) -> Iterator[str]:
+    """Yield a description of each key or config that is missing."""
     if cluster.run("consul", "kv", "get", KEPT).strip() != KEPT:
         yield f"the key {KEPT} in Consul"
     if KEPT not in cluster.on(1, "docker config ls --format '{{.Name}}'"):

@@ -10,7 +10,7 @@ from tests.soak.faults import FAULTS
 SERVICES = ("red", "green", "blue")
 """The names of the services."""
 
-MOST_REPLICAS = 4
+MAX_REPLICAS = 4
 """The maximum number of replicas per service."""
 
 
@@ -130,7 +130,7 @@ def _grow(state: State) -> list[Operation]:
 
 
 def _shrink(state: State) -> list[Operation]:
-    """Offer to remove the last node if two other active nodes can run its tasks."""
+    """Return the removal of the last node if two other active nodes can run its tasks."""
     last_node = state.nodes
     other_nodes = [node for node in state.active if node != last_node]
     if last_node <= max(state.limits.least, state.limits.managers) or len(other_nodes) < 2:
@@ -145,7 +145,7 @@ def _after_resize(state: State, operation: Operation) -> State:
 
 
 def _drain(state: State) -> list[Operation]:
-    """Offer to drain a node if at least two active nodes remain, so that one of them can fail."""
+    """Return the drains that leave at least two active nodes, so that one of them can fail."""
     if len(state.active) <= 2:
         return []
     return [Operation("drain", node) for node in state.active]
@@ -156,7 +156,7 @@ def _deploy(state: State) -> list[Operation]:
     return [
         Operation("deploy", subject=name, count=count)
         for name in undeployed_names
-        for count in range(1, MOST_REPLICAS)
+        for count in range(1, MAX_REPLICAS)
     ]
 
 
@@ -164,7 +164,7 @@ def _scale(state: State) -> list[Operation]:
     return [
         Operation("scale", subject=service.name, count=count)
         for service in state.services
-        for count in range(1, MOST_REPLICAS + 1)
+        for count in range(1, MAX_REPLICAS + 1)
         if count != service.replicas
     ]
 
@@ -189,12 +189,12 @@ def _after_service_change(state: State, operation: Operation) -> State:
 
 
 def _on_each_node(kind: str) -> Callable[[State], list[Operation]]:
-    """Return a function that offers the operation for each node."""
+    """Return a function that lists the operation for each node."""
     return lambda state: [Operation(kind, node) for node in range(1, state.nodes + 1)]
 
 
 def _for_each_part(kind: str, *parts: str) -> Callable[[State], list[Operation]]:
-    """Return a function that offers the operation for each part, in any state."""
+    """Return a function that lists the operation for each part, in any state."""
     return lambda state: [Operation(kind, subject=part) for part in parts]
 
 

@@ -9,20 +9,19 @@ from dataclasses import dataclass
 
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.workload import Workload
 from tests.soak import stack
-from tests.soak.cluster import PROBE_IMAGE, SoakCluster, SoakFailure
+from tests.soak.cluster import PROBE_IMAGE_PLAYBOOK, SoakCluster, SoakFailure
 from tests.soak.faults import FAULTS
 from tests.soak.model import Operation, Service, State
 
-SETTLE = 600.0
+SETTLE_TIMEOUT = 600.0
 """Seconds within which the cluster has to be healthy again after an operation."""
 
-GRACE = 60.0
+GRACE_PERIOD = 60.0
 """Seconds that a cluster gets to recover by itself before suggested commands run."""
 
-MOST_COMMANDS = 3
+MAX_COMMANDS = 3
 """The maximum number of suggested commands that a recovery may need."""
 
 
@@ -68,7 +67,7 @@ def recover(soak: SoakCluster, *, heals: bool = False) -> list[str]:
         SoakFailure: the suggested commands did not help.
     """
     commands: list[str] = []
-    deadline = time.monotonic() + (GRACE if heals else 0)
+    deadline = time.monotonic() + (GRACE_PERIOD if heals else 0)
     while True:
         status = json.loads(soak.execute([*soak.command, "status", "--json"], check=False))
         if status["healthy"]:
@@ -76,12 +75,13 @@ def recover(soak: SoakCluster, *, heals: bool = False) -> list[str]:
         if time.monotonic() < deadline:
             time.sleep(4)
             continue
-        if len(commands) == MOST_COMMANDS:
+        if len(commands) == MAX_COMMANDS:
             raise SoakFailure(f"not healthy after {', '.join(commands)}")
         commands.append(status["repair"])
         soak.execute([*soak.command, *status["repair"].split()[1:]], check=False)
-        if len(commands) == MOST_COMMANDS:
-            deadline = time.monotonic() + GRACE  # busy machines need time after the last command
+        if len(commands) == MAX_COMMANDS:
+            # Busy machines need time after the last command.
+            deadline = time.monotonic() + GRACE_PERIOD
 
 
 def settle(soak: SoakCluster, state: State) -> None:
@@ -90,11 +90,11 @@ def settle(soak: SoakCluster, state: State) -> None:
     Raises:
         SoakFailure: they did not reach that state in time.
     """
-    deadline = time.monotonic() + SETTLE
+    deadline = time.monotonic() + SETTLE_TIMEOUT
     while findings := _findings(soak, state):
         if time.monotonic() > deadline:
             lines = "\n".join(f"  {finding}" for finding in findings)
-            raise SoakFailure(f"not healthy after {SETTLE:g} s:\n{lines}")
+            raise SoakFailure(f"not healthy after {SETTLE_TIMEOUT:g} s:\n{lines}")
         time.sleep(1)
 
 
@@ -121,8 +121,8 @@ def _services(view: ClusterView, state: State) -> Iterator[Finding]:
     manager = swarm.answering_manager(view)
     for service in state.services:
         workload = Workload(stack.service_name(service), service.replicas)
-        spec = engine_request(
-            view, manager, f"/services/{workload.name}", f"read service {workload.name}"
+        spec = view.engine(manager, f"read service {workload.name}").get(
+            f"/services/{workload.name}"
         )
         environment = spec["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
         if environment != [f"VERSION={service.version}"]:
@@ -140,15 +140,15 @@ def _services(view: ClusterView, state: State) -> Iterator[Finding]:
 def _grow(soak: SoakCluster, operation: Operation, state: State) -> None:
     soak.run("up", "--nodes", str(state.nodes))
     # The node needs the services' image before the swarm sends tasks to it.
-    soak.run("play", str(PROBE_IMAGE), "--limit", soak.machine(state.nodes))
+    soak.run("play", str(PROBE_IMAGE_PLAYBOOK), "--limit", soak.machine(state.nodes))
     soak.run("bootstrap")
 
 
 def _replace(soak: SoakCluster, operation: Operation, state: State) -> None:
     node = soak.machine(operation.node)
     soak.run("node", "replace", "--yes", node)
-    # Tasks that the node received before the image are started again.
-    soak.run("play", str(PROBE_IMAGE), "--limit", node)
+    # The swarm retries tasks that it assigned to the node before the image existed there.
+    soak.run("play", str(PROBE_IMAGE_PLAYBOOK), "--limit", node)
 
 
 def _upgrade_consul(soak: SoakCluster, operation: Operation, state: State) -> None:

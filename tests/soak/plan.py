@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from tests.soak.model import KINDS, SIGNALS, Kill, Operation, State, state_after
 
-KILLED = 0.5
-"""The fraction of commands that are killed once and then repeated."""
+KILL_PROBABILITY = 0.5
+"""The probability that a command is killed once and then repeated."""
 
 
 def plan(
@@ -61,7 +61,7 @@ def _choose(
         lowest_count = min(fault_counts[choice.subject] for choice in choices)
         choices = [choice for choice in choices if fault_counts[choice.subject] == lowest_count]
     operation = rng.choice(choices)
-    if KINDS[name].killable and rng.random() < KILLED:
+    if KINDS[name].killable and rng.random() < KILL_PROBABILITY:
         kill = Kill(rng.choice(SIGNALS), round(rng.random(), 2))
         return replace(operation, kill=kill)
     return operation

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from tests.soak.cluster import PROBE_IMAGE, SoakCluster, SoakFailure
+from tests.soak.cluster import PROBE_IMAGE_PLAYBOOK, SoakCluster, SoakFailure
 from tests.soak.model import Operation, State, state_after
 from tests.soak.operate import Recovery, deploy, operate, settle
 from tests.soak.plan import closing
 from tests.soak.results import Outcome
-from tests.soak.witness import LastingWriter, writing
+from tests.soak.witness import RestartingWriter, writing
 
 LineProgress = Callable[[str], object]
 
@@ -115,7 +115,7 @@ def _create_cluster(cluster: SoakCluster, up: Sequence[str], start: State) -> No
     cluster.run("bootstrap")
     variables = cluster.open().store.secrets.with_name("drills.yml")
     variables.write_text("drills: allowed\n")
-    cluster.run("play", str(PROBE_IMAGE))
+    cluster.run("play", str(PROBE_IMAGE_PLAYBOOK))
     deploy(cluster, start)
 
 
@@ -134,7 +134,7 @@ def _run_operations(
             state = state_after(state, operation)
             continue
         if time.monotonic() > deadline:
-            progress(f"time is up: {len(sequence) - number + 1} operations are left out")
+            progress(f"time is up: {len(sequence) - number + 1} operations are skipped")
             break
         began = time.monotonic()
         try:
@@ -161,7 +161,7 @@ class _Recorder:
     """Report the outcomes of faults, and search for lost writes after each one."""
 
     cluster: SoakCluster
-    writers: Sequence[LastingWriter]
+    writers: Sequence[RestartingWriter]
     seed: int
     report: Callable[[Outcome], object]
 
@@ -199,7 +199,7 @@ class _Recorder:
             raise SoakFailure("; ".join(lost_writes))
 
 
-def _wait_for_writes(writers: Sequence[LastingWriter]) -> None:
+def _wait_for_writes(writers: Sequence[RestartingWriter]) -> None:
     """Wait until every writer has new acknowledged writes."""
     counts = [writer.acknowledged for writer in writers]
     deadline = time.monotonic() + 120
@@ -211,7 +211,7 @@ def _wait_for_writes(writers: Sequence[LastingWriter]) -> None:
         time.sleep(0.5)
 
 
-def _lost_writes(cluster: SoakCluster, writers: Sequence[LastingWriter]) -> list[str]:
+def _lost_writes(cluster: SoakCluster, writers: Sequence[RestartingWriter]) -> list[str]:
     with cluster.view() as view:
         return [str(finding) for writer in writers for finding in writer.lost(view, view.servers)]
 

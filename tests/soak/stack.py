@@ -24,13 +24,13 @@ def write(path: Path, services: Sequence[Service]) -> None:
     """Write the Compose file."""
     document = {
         "version": "3.8",
-        "services": {service.name: _section(service) for service in services},
+        "services": {service.name: _service_definition(service) for service in services},
         "networks": {SERVICES: {"external": True}},
     }
     path.write_text(yaml.safe_dump(document, sort_keys=False))
 
 
-def _section(service: Service) -> dict[str, Any]:
+def _service_definition(service: Service) -> dict[str, Any]:
     return {
         "image": IMAGE,
         "command": ["sh", "-c", SERVER_SCRIPT.replace("$", "$$")],

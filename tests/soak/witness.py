@@ -16,14 +16,14 @@ PREFIX = "provision/soak/"
 PAUSE = 0.25
 """Seconds between two writes of a writer."""
 
-SILENCE = 20.0
+STALL_TIMEOUT = 20.0
 """Seconds without an acknowledged write after which a writer is replaced.
 
 Its node may have failed, or its token may have changed."""
 
 
-class LastingWriter:
-    """Write through one node's agent with a series of writers, one at a time.
+class RestartingWriter:
+    """Write through one node's agent, and start a new writer whenever the current one stalls.
 
     Parameters:
         open_cluster: a function that opens the cluster with its current addresses and tokens.
@@ -45,12 +45,12 @@ class LastingWriter:
         """Stop all writers, and return the number of refused writes."""
         return sum(writer.stop().failed for writer in self._writers)
 
-    def tend(self) -> None:
+    def restart_if_stalled(self) -> None:
         """Replace the active writer if it has ended or its writes are no longer acknowledged."""
         if (
             self._writers
             and not self._writers[-1].has_ended
-            and self._writers[-1].current_pause < SILENCE
+            and self._writers[-1].current_pause < STALL_TIMEOUT
         ):
             return
         if self._writers:
@@ -85,19 +85,19 @@ class LastingWriter:
 @contextmanager
 def writing(
     open_cluster: Callable[[], Cluster], numbers: Sequence[int]
-) -> Iterator[Sequence[LastingWriter]]:
+) -> Iterator[Sequence[RestartingWriter]]:
     """Write on several nodes, and replace writers that have ended, until the block ends."""
-    writers = [LastingWriter(open_cluster, number) for number in numbers]
+    writers = [RestartingWriter(open_cluster, number) for number in numbers]
     stopped = threading.Event()
 
-    def tend() -> None:
+    def supervise() -> None:
         while not stopped.wait(2):
             for writer in writers:
                 # Another command may be changing the cluster's state at this moment.
                 with contextlib.suppress(ProvisionError, OSError):
-                    writer.tend()
+                    writer.restart_if_stalled()
 
-    thread = threading.Thread(target=tend, daemon=True)
+    thread = threading.Thread(target=supervise, daemon=True)
     thread.start()
     try:
         yield writers

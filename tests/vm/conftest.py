@@ -97,7 +97,7 @@ def recipe_hash() -> str:
 
 
 def run(arguments: Sequence[str], folder: Path) -> None:
-    """Run provision. Its output goes to the terminal, followed by its duration."""
+    """Run provision with its output on the terminal, then print its duration."""
     start_time = time.monotonic()
     result = subprocess.run(
         [sys.executable, "-m", "provision", *arguments],
@@ -114,9 +114,9 @@ def environment(folder: Path) -> dict[str, str]:
 
 @pytest.fixture(scope="session")
 def machines(box: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Create machines with Docker and Consul. They are not bootstrapped, unless they were kept."""
-    keep = os.environ.get("PROVISION_TEST_KEEP")
-    folder = Path(keep) if keep else tmp_path_factory.mktemp("vm")
+    """Create machines with Docker and Consul, or reuse kept ones. Do not bootstrap them."""
+    keep_folder = os.environ.get("PROVISION_TEST_KEEP")
+    folder = Path(keep_folder) if keep_folder else tmp_path_factory.mktemp("vm")
     folder.mkdir(parents=True, exist_ok=True)
     cluster = Cluster(folder, "vmtest")
     up = (
@@ -132,7 +132,7 @@ def machines(box: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cl
         cluster.provision(*up)
         yield cluster
     finally:
-        if not keep:
+        if not keep_folder:
             cluster.provision("down", "--yes")
 
 

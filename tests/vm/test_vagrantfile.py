@@ -48,9 +48,7 @@ def test_an_environment_variable_sets_the_number_of_machines(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("provider", ["libvirt", "virtualbox"])
-def test_the_vagrantfile_is_valid_with_settings_of_the_driver(
-    tmp_path: Path, provider: str
-) -> None:
+def test_the_vagrantfile_is_valid_with_the_drivers_settings(tmp_path: Path, provider: str) -> None:
     """VirtualBox is not installed, but Vagrant can validate its settings without it."""
     spec = MachineSpec("lab-node-1", 1, 1, 512, disk=20)
     shape = {

@@ -14,9 +14,9 @@ from .conftest import IMAGE, Cluster
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
-SERVE = "echo {text} > /tmp/index.html; exec busybox httpd -f -p 80 -h /tmp"
+SERVER_COMMAND = "echo {text} > /tmp/index.html; exec busybox httpd -f -p 80 -h /tmp"
 # The -T option of wget crashes in static builds of BusyBox.
-REQUEST = """
+CLIENT_COMMAND = """
 until busybox timeout 20 busybox wget -q -O - http://tasks.{name}/; do sleep 2; done
 sleep 9999
 """
@@ -55,7 +55,7 @@ def response_text(url: str) -> str:
 def test_a_published_port_is_reachable_on_every_node(cluster: Cluster) -> None:
     text = secrets.token_hex(8)
     first = cluster.nodes[0]
-    with service(cluster, "mesh", first, SERVE.format(text=text), "--publish 8090:80"):
+    with service(cluster, "mesh", first, SERVER_COMMAND.format(text=text), "--publish 8090:80"):
         responses = {
             node: response_text(f"http://{cluster.address(node)}:8090/") for node in cluster.nodes
         }
@@ -66,23 +66,23 @@ def test_a_published_port_is_reachable_on_every_node(cluster: Cluster) -> None:
 def test_only_an_encrypted_overlay_hides_its_traffic(cluster: Cluster, encrypted: bool) -> None:
     """The plain overlay proves that the capture would find the text."""
     text = secrets.token_hex(16)
-    name = "sealed" if encrypted else "open"
+    name = "encrypted" if encrypted else "plain"
     first, second = cluster.nodes[:2]
     option = "--opt encrypted" if encrypted else ""
     network = f"--network {name}-net"
     cluster.ssh(first, f"docker network create --driver overlay {option} {name}-net")
     try:
-        with service(cluster, name, first, SERVE.format(text=text), network):
+        with service(cluster, name, first, SERVER_COMMAND.format(text=text), network):
             captured = capture_request(cluster, first, second, name, text)
     finally:
         remove_network(cluster, first, f"{name}-net")
-    assert captured["answer"] == text, captured
+    assert captured["body"] == text, captured
     if encrypted:
         assert int(captured["esp"]) > 0, captured
-        assert captured["clear"] == "0", captured
+        assert captured["plaintext"] == "0", captured
     else:
         assert captured["esp"] == "0", captured
-        assert int(captured["clear"]) > 0, captured
+        assert int(captured["plaintext"]) > 0, captured
 
 
 def capture_request(
@@ -90,35 +90,40 @@ def capture_request(
 ) -> dict[str, str]:
     """Send a request to the service from another node, and capture the traffic between both nodes.
 
+    Return the response (``body``), the number of encrypted packets (``esp``), and the number of
+    lines in the capture that contain the text (``plaintext``).
+
     The capture file's name ends in .pcap, because AppArmor does not let tcpdump read other files.
     """
     peer = cluster.address(server)
     cluster.ssh(
         client,
         f"""
-        rm -f /tmp/wire.pcap /tmp/said
+        rm -f /tmp/wire.pcap /tmp/tcpdump.log
         nohup tcpdump -q -i any -U -w /tmp/wire.pcap "host {peer} and (esp or udp port 4789)" \\
-            < /dev/null > /tmp/said 2>&1 &
-        for i in $(seq 60); do grep -q listening /tmp/said && exit; sleep 1; done; exit 1
+            < /dev/null > /tmp/tcpdump.log 2>&1 &
+        for i in $(seq 60); do grep -q listening /tmp/tcpdump.log && exit; sleep 1; done; exit 1
         """,
     )
     # Use a service, because `docker run` fails if its network is not available within 20 seconds.
     with service(
-        cluster, f"{name}-ask", client, REQUEST.format(name=name), f"--network {name}-net"
+        cluster, f"{name}-client", client, CLIENT_COMMAND.format(name=name), f"--network {name}-net"
     ):
         output = cluster.ssh(
             client,
             f"""
-            asker() {{ docker ps -q --filter label=com.docker.swarm.service.name={name}-ask; }}
+            client_container() {{
+                docker ps -q --filter label=com.docker.swarm.service.name={name}-client
+            }}
             for i in $(seq {TIMEOUT_SECONDS // 15}); do
-                answer=$(docker logs "$(asker)" 2>/dev/null) && [ -n "$answer" ] && break
+                body=$(docker logs "$(client_container)" 2>/dev/null) && [ -n "$body" ] && break
                 sleep 10
             done
             pkill -INT tcpdump
             sleep 2
-            echo "answer $answer"
+            echo "body $body"
             echo "esp $(tcpdump -r /tmp/wire.pcap esp 2>/dev/null | wc -l)"
-            echo "clear $(grep -a -c {text} /tmp/wire.pcap || true)"
+            echo "plaintext $(grep -a -c {text} /tmp/wire.pcap || true)"
             """,
         )
     return dict(line.split(" ", 1) for line in output.splitlines() if " " in line)

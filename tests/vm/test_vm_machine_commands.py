@@ -18,13 +18,13 @@ from .conftest import Cluster, environment
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
-BOOT = "cat /proc/sys/kernel/random/boot_id"
+READ_BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
 @pytest.fixture(scope="module")
 def cli(cluster: Cluster) -> MachineCli:
     variables = {**environment(cluster.folder), "DOCKER_CONFIG": str(cluster.folder / "docker")}
-    return MachineCli(cluster.folder, variables, patience=1800)
+    return MachineCli(cluster.folder, variables, timeout=1800)
 
 
 @pytest.fixture(scope="module")
@@ -40,14 +40,14 @@ def test_address_url_status_version_and_settings_are_shown(
     assert cli.machine("url", machine) == f"tcp://{address}:2376"
     assert cli.machine("status", machine) == "Running"
     assert cli.machine("ls", "-q").split() == cluster.nodes
-    line = cli.machine(
+    table = cli.machine(
         "ls", "-t", "60", "--filter", "driver=vagrant", "--filter", f"name=^{machine}$"
     )
     version = cli.machine("version", machine)
-    assert line.splitlines()[1].split()[:6] == (
+    assert table.splitlines()[1].split()[:6] == (
         [machine, "-", "vagrant", "Running", f"tcp://{address}:2376", cluster.name]
     )
-    assert version in line
+    assert version in table
     description = cli.inspect(machine)
     assert description["Driver"]["Memory"] == 1024
     assert {address, machine} <= set(description["HostOptions"]["AuthOptions"]["ServerCertSANs"])
@@ -57,13 +57,13 @@ def test_address_url_status_version_and_settings_are_shown(
 def test_docker_connects_to_the_machine_over_tls(
     cluster: Cluster, cli: MachineCli, machine: str
 ) -> None:
-    name = "--format '{{.Name}}'"
+    name_format = "--format '{{.Name}}'"
     lines = cli.shell(
-        f"docker $(provision machine config {machine}) info {name}\n"
-        f'eval "$(provision env --shell bash {machine})"; docker info {name}; '
+        f"docker $(provision machine config {machine}) info {name_format}\n"
+        f'eval "$(provision env --shell bash {machine})"; docker info {name_format}; '
         "provision machine active\n"
         'eval "$(provision env --shell bash --unset)"; echo "${DOCKER_HOST-none}"\n'
-        f'eval "$(provision env --shell bash --context {machine})"; docker info {name}'
+        f'eval "$(provision env --shell bash --context {machine})"; docker info {name_format}'
     ).splitlines()
     assert lines == [machine, machine, machine, "none", machine]
     assert " 200 OK" in cli.ping(machine, cli.client(cluster.name, cluster.name))
@@ -80,9 +80,9 @@ def test_ssh_scp_and_mount_work(
     (tmp_path / "folder").mkdir()
     (tmp_path / "folder" / "file").write_text("content\n")
     cli.run("machine", "scp", "-r", "-q", str(tmp_path / "folder"), f"{machine}:/root/")
-    cli.run("scp", f"{machine}:/root/folder/file", f"{cluster.nodes[0]}:/root/across")
-    cli.run("scp", f"{cluster.nodes[0]}:/root/across", str(tmp_path / "back"))
-    assert (tmp_path / "back").read_text() == "content\n"
+    cli.run("scp", f"{machine}:/root/folder/file", f"{cluster.nodes[0]}:/root/copy")
+    cli.run("scp", f"{cluster.nodes[0]}:/root/copy", str(tmp_path / "downloaded"))
+    assert (tmp_path / "downloaded").read_text() == "content\n"
     folder = tmp_path / "mounted"
     folder.mkdir()
     cli.run("machine", "mount", f"{machine}:/root/folder", str(folder))
@@ -96,11 +96,11 @@ def test_regenerate_certs_replaces_only_the_certificate_of_that_machine(
     cluster: Cluster, cli: MachineCli, machine: str
 ) -> None:
     certificate, other_certificate = cli.certificate(machine), cli.certificate(cluster.nodes[0])
-    process = cli.dockerd(machine)
+    process_id = cli.dockerd(machine)
     cli.run("machine", "regenerate-certs", "-f", machine)
     assert cli.certificate(machine) not in (certificate, other_certificate)
     assert cli.certificate(cluster.nodes[0]) == other_certificate
-    assert cli.dockerd(machine) != process
+    assert cli.dockerd(machine) != process_id
     assert " 200 OK" in cli.ping(machine, cli.client(cluster.name, cluster.name))
 
 
@@ -114,13 +114,13 @@ def test_provision_and_upgrade_change_nothing(cli: MachineCli, machine: str) -> 
 def test_the_machine_stops_starts_and_restarts(
     cluster: Cluster, cli: MachineCli, machine: str
 ) -> None:
-    boot_ids = [cli.machine("ssh", machine, BOOT)]
+    boot_ids = [cli.machine("ssh", machine, READ_BOOT_ID)]
     for stop, start in (("stop", "start"), ("kill", "restart")):
         cli.machine(stop, machine)
         assert cli.machine("status", machine) == "Stopped"
         assert cli.machine("ls", "-q", "--filter", "state=Stopped") == machine
         cli.machine(start, machine)
-        boot_ids.append(cli.machine("ssh", machine, BOOT))
+        boot_ids.append(cli.machine("ssh", machine, READ_BOOT_ID))
     assert len(set(boot_ids)) == 3
     cluster.ssh(machine, "systemctl is-system-running --wait || true")
     cluster.provision("verify")

@@ -12,7 +12,6 @@ from provision.cluster.drills.drill import DrillRun
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 
 FindLeader = Callable[[ClusterView, Node], Node | None]
 """Return the leader that a node follows, or None if the node has no leader or does not answer."""
@@ -101,7 +100,7 @@ def require_majority(group: str, members: Sequence[Node]) -> None:
 
 def _node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
     try:
-        return list(engine_request(view, manager, "/nodes", "list the swarm's nodes"))
+        return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
     except NoAnswer:  # A manager without a leader answers with an error.
         return []
 

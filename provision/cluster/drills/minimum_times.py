@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import ClusterView, Node
-from provision.verify.checks.engine_api import engine_request
 
 
 class Minimum(NamedTuple):
@@ -97,4 +96,4 @@ def _heartbeat_interval(view: ClusterView, manager: Node) -> float:
 
 
 def _settings(view: ClusterView, manager: Node) -> dict[str, Any]:
-    return dict(engine_request(view, manager, "/swarm", "read the swarm's settings")["Spec"])
+    return dict(view.engine(manager, "read the swarm's settings").get("/swarm")["Spec"])

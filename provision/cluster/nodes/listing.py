@@ -17,7 +17,6 @@ from provision.report.record import NodeRecord
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 
 _STATUS = {0: "none", 1: "alive", 2: "leaving", 3: "left", 4: "failed"}
 """Maps the values of serf.MemberStatus to names."""
@@ -155,7 +154,7 @@ def _count_tasks(
     view: ClusterView, manager: Node, swarm_members: Sequence[Member]
 ) -> Mapping[str, Mapping[str, int]]:
     """Return the number of running tasks by node and service."""
-    services = engine_request(view, manager, "/services", "list the swarm's services")
+    services = view.engine(manager, "list the swarm's services").get("/services")
     names = {service["ID"]: str(service["Spec"]["Name"]) for service in services}
     nodes = {member.id: member.name for member in swarm_members}
     counts: dict[str, Counter[str]] = defaultdict(Counter)

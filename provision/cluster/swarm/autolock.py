@@ -17,7 +17,6 @@ from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED_KEY_MARKER, KEY_FILE
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.verify.checks.base import TIMED_OUT, Check, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 KEY = "swarm_unlock_key"
@@ -174,7 +173,7 @@ def _may_need_previous_key(view: ClusterView) -> bool:
 def _check_key(view: ClusterView, node: Node, encrypted: bool) -> Iterator[Finding]:
     """Yield a finding if a manager's private key does not match the autolock setting."""
     try:
-        info = engine_request(view, node, "/info", "ask its Docker Engine")
+        info = view.engine(node, "ask its Docker Engine").get("/info")
     except NoAnswer:
         return  # The manager receives the change when it is back up.
     if not (info.get("Swarm") or {}).get("ControlAvailable"):
@@ -232,9 +231,8 @@ def unlock(operation: Operation) -> Sequence[Node]:
 
 def _unlock(view: ClusterView, node: Node, saved_keys: Sequence[str]) -> list[Finding]:
     for key in saved_keys:
-        body = {"UnlockKey": key}
         try:
-            engine_request(view, node, "/swarm/unlock", "unlock itself", method="POST", body=body)
+            view.engine(node, "unlock itself").post("/swarm/unlock", {"UnlockKey": key})
             return []
         except NoAnswer as error:
             reason = error.finding.reason

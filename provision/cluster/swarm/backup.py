@@ -41,7 +41,6 @@ from provision.cluster.whole_file import replacing
 from provision.errors import MachineError, UsageError
 from provision.inventory.vault import is_encrypted
 from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 if TYPE_CHECKING:
@@ -153,7 +152,7 @@ def _require_quorum_without(node: Node, swarm_members: Sequence[Member]) -> None
 def _collect_metadata(
     operation: SwarmOperation, node: Node, swarm_members: Sequence[Member], running: bool
 ) -> About:
-    info = engine_request(operation.view, node, "/info", "ask its Docker Engine")
+    info = operation.view.engine(node, "ask its Docker Engine").get("/info")
     identity = read_identity(operation, node)
     if identity is None or identity.role != MANAGER_ROLE:
         raise UsageError(

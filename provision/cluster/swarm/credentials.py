@@ -12,7 +12,6 @@ from provision.cluster.swarm.members import answering_manager
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 
 ROLES = ("worker", "manager")
 
@@ -92,7 +91,7 @@ def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
     while True:
         try:
             settings = _swarm_settings(operation.view, manager)
-            rows = engine_request(operation.view, manager, "/nodes", "list the swarm's nodes")
+            rows = operation.view.engine(manager, "list the swarm's nodes").get("/nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if time.monotonic() > deadline:
                 raise
@@ -130,4 +129,4 @@ def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
 
 
 def _swarm_settings(view: ClusterView, manager: Node) -> dict[str, Any]:
-    return dict(engine_request(view, manager, "/swarm", "read the swarm's settings"))
+    return dict(view.engine(manager, "read the swarm's settings").get("/swarm"))

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote
 
 from provision.errors import UsageError
 from provision.verify.checks.base import CLUSTER, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
@@ -83,9 +80,7 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
 
 def members(view: ClusterView, manager: Node) -> list[Member]:
     """Return all nodes of the swarm. Raises NoAnswer if the manager is down or has no quorum."""
-    return [
-        _member(row) for row in engine_request(view, manager, "/nodes", "list the swarm's nodes")
-    ]
+    return [_member(row) for row in view.engine(manager, "list the swarm's nodes").get("/nodes")]
 
 
 def member(view: ClusterView, manager: Node, name: str) -> Member:
@@ -117,8 +112,8 @@ def tasks(view: ClusterView, manager: Node, **filters: str) -> list[dict[str, An
     Parameters:
         filters: filters of the Engine's API, such as ``node`` or ``service``.
     """
-    query = quote(json.dumps({name: [value] for name, value in filters.items()}))
-    return list(engine_request(view, manager, f"/tasks?filters={query}", "list the swarm's tasks"))
+    query = {"filters": {name: [value] for name, value in filters.items()}}
+    return list(view.engine(manager, "list the swarm's tasks").get("/tasks", query))
 
 
 def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:

@@ -12,7 +12,6 @@ from provision.cluster.swarm.members import active, answering_manager, member, t
 from provision.errors import MachineError
 from provision.terminal import quantity
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 
 DRAIN_TIMEOUT = 180.0
 """Seconds to wait until the tasks of a drained node run on other nodes."""
@@ -90,7 +89,7 @@ def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]
 
 def _service_specs(view: ClusterView, manager: Node) -> dict[str, Any]:
     """Return the specs of the swarm's services by ID."""
-    services = engine_request(view, manager, "/services", "list the swarm's services")
+    services = view.engine(manager, "list the swarm's services").get("/services")
     return {service["ID"]: service["Spec"] for service in services}
 
 

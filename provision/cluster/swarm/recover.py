@@ -26,7 +26,6 @@ from provision.cluster.swarm.state import (
 )
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import TIMED_OUT, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 STEP_DOWN_TIMEOUT = 30.0
@@ -265,9 +264,7 @@ def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
     """
     body = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": node.address, "ForceNewCluster": True}
     try:
-        engine_request(
-            operation.view, node, "/swarm/init", "create a swarm", method="POST", body=body
-        )
+        operation.view.engine(node, "create a swarm").post("/swarm/init", body)
     except NoAnswer as error:
         if error.finding.reason != TIMED_OUT:
             raise MachineError(
@@ -313,7 +310,7 @@ def has_leader(operation: SwarmOperation, node: Node) -> bool:
     """Return whether a node is a manager that is connected to a leader."""
     try:
         return is_manager(operation, node) and bool(
-            engine_request(operation.view, node, "/nodes", "list the swarm's nodes")
+            operation.view.engine(node, "list the swarm's nodes").get("/nodes")
         )
     except NoAnswer:
         return False

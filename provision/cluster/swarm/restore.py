@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.agent.engine_api import segment
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup
 from provision.cluster.swarm.backup import About
@@ -22,7 +23,6 @@ from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root, read_id
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import swarm
 from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import swarm_of
 
 
@@ -79,7 +79,7 @@ def prepare(operation: SwarmOperation, content: bytes, node: Node | None = None)
     is_copied = _is_copied(operation, content, about, node)
     _refuse_members(operation, about, node, is_copied=is_copied)
     version = str(
-        engine_request(operation.view, node, "/info", "ask its Docker Engine")["ServerVersion"]
+        operation.view.engine(node, "ask its Docker Engine").get("/info")["ServerVersion"]
     )
     return Restoration(about, node, version, is_copied)
 
@@ -205,8 +205,8 @@ grep -i '^grpc-' $d/headers
 
 def saved_address(operation: SwarmOperation, node: Node) -> str:
     """Return the ``host:port`` that the swarm has saved for a manager. Raises NoAnswer."""
-    own_id = swarm_of(operation.view, node).get("NodeID")
-    row = engine_request(operation.view, node, f"/nodes/{own_id}", "read its entry in the swarm")
+    own_id = segment(str(swarm_of(operation.view, node).get("NodeID")))
+    row = operation.view.engine(node, "read its entry in the swarm").get(f"/nodes/{own_id}")
     return str((row.get("ManagerStatus") or {}).get("Addr") or "")
 
 
@@ -272,12 +272,8 @@ def _write_snapshot(operation: SwarmOperation, node: Node) -> None:
 
 
 def _raft_settings(operation: SwarmOperation, node: Node) -> dict[str, int]:
-    raft = (
-        engine_request(operation.view, node, "/swarm", "read the swarm's settings")["Spec"].get(
-            "Raft"
-        )
-        or {}
-    )
+    spec = operation.view.engine(node, "read the swarm's settings").get("/swarm")["Spec"]
+    raft = spec.get("Raft") or {}
     return {
         "snapshot_interval": int(raft.get("SnapshotInterval") or _DEFAULT_SNAPSHOT_INTERVAL),
         "log_entries_for_slow_followers": int(

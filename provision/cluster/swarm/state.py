@@ -16,7 +16,6 @@ from provision.cluster.consul.access import ssh
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
 from provision.verify.checks.base import Node
-from provision.verify.checks.engine_api import engine_request
 
 DIRECTORY = "swarm"
 """The swarm's directory in Docker's data directory."""
@@ -89,9 +88,7 @@ _RESTORE_SCRIPT = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"
 
 def data_root(operation: Operation, node: Node) -> str:
     """Return Docker's data directory on a node. Raises NoAnswer."""
-    return str(
-        engine_request(operation.view, node, "/info", "ask its Docker Engine")["DockerRootDir"]
-    )
+    return str(operation.view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"])
 
 
 def read_identity(operation: Operation, node: Node) -> Identity | None:

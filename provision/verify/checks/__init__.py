@@ -1,5 +1,5 @@
 """Check a running cluster.
 
-``base`` defines what a check is. ``consul_api`` and ``engine_api`` send requests, ``workload`` runs
-a test service, and the other modules contain the checks.
+``base`` defines what a check is. ``consul_api`` sends requests to Consul, ``workload`` runs a test
+service, and the other modules contain the checks.
 """

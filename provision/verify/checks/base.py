@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Protocol, Self
 
+from provision.agent.engine_api import Body, Engine, Query, query_string
 from provision.terminal import clean
 from provision.threads import ThreadPool
 from provision.verify.consul_tokens import ConsulTokens
@@ -278,6 +279,14 @@ class ClusterView:
                 action, node, f"the answer is not JSON: {body[:200]!r}"
             ) from None
 
+    def engine(self, node: Node, action: str, *, timeout: int = HTTP_TIMEOUT) -> Engine:
+        """Return a client of a node's Docker Engine. Its requests raise NoAnswer if they fail.
+
+        Parameters:
+            action: what the requests do, for errors.
+        """
+        return _SessionEngine(self, node, action, timeout)
+
     def for_each(
         self, nodes: Sequence[Node], check_node: Callable[[Node], Iterable[Finding]]
     ) -> list[Finding]:
@@ -302,6 +311,35 @@ class ClusterView:
             for finding in dict.fromkeys(node_findings):
                 reporters.setdefault(finding, []).append(node.name)
         return [_with_reporters(finding, names) for finding, names in reporters.items()]
+
+
+class _SessionEngine(Engine):
+    """A node's Engine, reached through the node's session. Paths have no API version.
+
+    Every failure raises NoAnswer, even status 404 in ``find``. Nodes are untrusted, so the answer
+    to a GET must be exactly one JSON value.
+    """
+
+    def __init__(self, view: ClusterView, node: Node, action: str, timeout: int) -> None:
+        # With this scheme, ``open`` fails instead of connecting to this machine's own Engine.
+        super().__init__(f"session://{node.name}", timeout)
+        self._view, self._node, self._action, self._seconds = view, node, action, timeout
+
+    def fetch(
+        self,
+        method: str,
+        path: str,
+        query: Query | None = None,
+        body: Body = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> tuple[str, bytes]:
+        url, socket = f"http://localhost{path}{query_string(query)}", "/var/run/docker.sock"
+        request = HttpRequest(url, method, body, headers or {}, socket, self._seconds)
+        if method == "GET":
+            text = json.dumps(self._view.json(self._node, request, action=self._action))
+        else:
+            text = self._view.http(self._node, request, action=self._action)
+        return "application/json", text.encode(errors="replace")
 
 
 def _output(answer: Answer, node: Node, action: str) -> str:

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node, check
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.checks.swarm import answering_manager, ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, Workload
 
@@ -51,7 +50,7 @@ def without_image(view: ClusterView) -> list[Finding]:
     """Return a finding for each active node that lacks the image of the test service."""
 
     def check_node(node: Node) -> Iterator[Finding]:
-        engine_request(view, node, f"/images/{IMAGE}/json", "find the test service's image")
+        view.engine(node, "find the test service's image").get(f"/images/{IMAGE}/json")
         return iter(())
 
     return view.for_each(view.working, check_node)

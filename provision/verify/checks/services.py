@@ -6,16 +6,14 @@ from collections.abc import Iterator
 from typing import Any
 
 from provision.verify.checks.base import Check, ClusterView, Finding, Node, check
-from provision.verify.checks.engine_api import LABEL, engine_request, filters
-from provision.verify.checks.swarm import answering_manager
+from provision.verify.checks.swarm import LABEL, answering_manager
 
 
 @check("swarm.services", "every service runs all its replicas")
 def replicas(view: ClusterView) -> Iterator[Finding]:
     manager = answering_manager(view)
-    for service in engine_request(
-        view, manager, "/services?status=true", "list the swarm's services"
-    ):
+    services = view.engine(manager, "list the swarm's services").get("/services", {"status": True})
+    for service in services:
         spec, status = service["Spec"], service.get("ServiceStatus") or {}  # since Docker 20.10
         desired, running = status.get("DesiredTasks", 0), status.get("RunningTasks", 0)
         is_job = any("Job" in mode for mode in spec["Mode"])
@@ -32,8 +30,8 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
 
 def _tasks(view: ClusterView, manager: Node, service: str) -> list[dict[str, Any]]:
     """Return the tasks of a service, the latest first. Raises NoAnswer."""
-    path = f"/tasks{filters({'service': [service]})}"
-    tasks = engine_request(view, manager, path, "list the service's tasks")
+    query = {"filters": {"service": [service]}}
+    tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
     return sorted(tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
 
 

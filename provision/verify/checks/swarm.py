@@ -6,8 +6,10 @@ import ipaddress
 import secrets
 from collections import Counter
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from typing import Any
 
+from provision.agent.engine_api import segment
 from provision.verify.checks.base import (
     CLUSTER,
     Check,
@@ -17,12 +19,17 @@ from provision.verify.checks.base import (
     Node,
     check,
 )
-from provision.verify.checks.engine_api import LABEL, engine_request, remove_leftovers
+
+LABEL = "provision.probe"
+"""The label of the services and configs that checks create in a swarm."""
+
+LEFTOVER_AGE = 300.0
+"""Seconds after which such an object counts as a leftover of an interrupted check."""
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
     """Return the ``Swarm`` part of a node's ``/info``. Raises NoAnswer."""
-    info = engine_request(view, node, "/info", "ask its Docker Engine")
+    info = view.engine(node, "ask its Docker Engine").get("/info")
     return dict(info.get("Swarm") or {})
 
 
@@ -79,7 +86,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     states: dict[str, str] = {}
 
     def check_node(node: Node) -> Iterator[Finding]:
-        info = engine_request(view, node, "/info", "ask its Docker Engine")
+        info = view.engine(node, "ask its Docker Engine").get("/info")
         host_names[node.name] = info["Name"]
         swarm = info.get("Swarm") or {}
         node_ids[node.name] = swarm.get("NodeID") or ""
@@ -168,17 +175,40 @@ _AVAILABILITY_HINT = "run `provision node drain`, `pause` or `activate` to decla
 def write(view: ClusterView) -> Iterator[Finding]:
     manager = answering_manager(view)
     for kind in ("configs", "services"):
-        remove_leftovers(view, manager, kind)
+        _remove_leftovers(view, manager, kind)
     config = {
         "Name": f"provision-probe-{secrets.token_hex(6)}",
         "Data": "cHJvYmU=",
         "Labels": {LABEL: "1"},
     }
-    action = "create a config in the swarm"
-    created = engine_request(view, manager, "/configs/create", action, method="POST", body=config)
-    action = "remove a config from the swarm"
-    engine_request(view, manager, f"/configs/{created['ID']}", action, method="DELETE")
+    created = view.engine(manager, "create a config in the swarm").post("/configs/create", config)
+    path = f"/configs/{segment(created['ID'])}"
+    view.engine(manager, "remove a config from the swarm").delete(path)
     return iter(())
+
+
+def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
+    """Remove the services or configs that interrupted checks left in the swarm. Ignore failures.
+
+    Only old objects are removed, because another check may still use the new ones.
+
+    Parameters:
+        kind: ``services`` or ``configs``.
+    """
+    query = {"filters": {"label": [LABEL]}}
+    try:
+        now = _seconds(view.engine(manager, "read Docker's clock").get("/info")["SystemTime"])
+        for row in view.engine(manager, f"list the checks' {kind}").get(f"/{kind}", query):
+            if now - _seconds(row["CreatedAt"]) > LEFTOVER_AGE:
+                path = f"/{kind}/{segment(row['ID'])}"
+                view.engine(manager, f"remove one of the checks' {kind}").delete(path)
+    except (NoAnswer, KeyError, TypeError, ValueError):
+        return
+
+
+def _seconds(text: str) -> float:
+    moment = datetime.fromisoformat(text)
+    return (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
 
 
 @check(
@@ -194,7 +224,7 @@ def network(view: ClusterView) -> Iterator[Finding]:
     """
     manager = answering_manager(view)
     _nodes(view, manager)  # without a leader, a manager lists no networks of the swarm
-    networks = engine_request(view, manager, "/networks", "list the swarm's networks")
+    networks = view.engine(manager, "list the swarm's networks").get("/networks")
     overlays = {row["Name"]: row for row in networks if row["Driver"] == "overlay"}
     if not overlays.get(SERVICES, {}).get("Attachable"):
         reason = "it is not attachable" if SERVICES in overlays else "it does not exist"
@@ -233,7 +263,7 @@ def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
 
 
 def _nodes(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
-    return list(engine_request(view, manager, "/nodes", "list the swarm's nodes"))
+    return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
 
 
 def _manager_status(row: dict[str, Any]) -> dict[str, Any]:

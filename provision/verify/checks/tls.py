@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from provision.verify.checks.base import Check, ClusterView, Finding, Node, check
-from provision.verify.checks.engine_api import engine_request
 
 ENGINE_PORT = 2376
 
@@ -77,7 +76,7 @@ def renewal(view: ClusterView) -> Iterator[Finding]:
 
 
 def _renewal(view: ClusterView, node: Node) -> Iterator[Finding]:
-    info = engine_request(view, node, "/info", "ask its Docker Engine")
+    info = view.engine(node, "ask its Docker Engine").get("/info")
     if not (info.get("Swarm") or {}).get("NodeID"):
         return
     file = f"{info['DockerRootDir']}/swarm/certificates/swarm-node.crt"

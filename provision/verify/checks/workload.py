@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from provision.verify.checks.base import ClusterView, Finding, HttpRequest, NoAnswer, Node
-from provision.verify.checks.engine_api import LABEL, SOCKET, engine_request, filters
-from provision.verify.checks.swarm import SERVICES
+from provision.agent.engine_api import segment
+from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.swarm import LABEL, SERVICES
 
 IMAGE = "provision/probe:1"
 """The image that playbooks/verify.yml builds on each node."""
@@ -64,8 +64,7 @@ class Workload:
             "Mode": mode,
             "EndpointSpec": {"Mode": "dnsrr"},
         }
-        action = "create a test service"
-        engine_request(view, manager, "/services/create", action, method="POST", body=service)
+        view.engine(manager, "create a test service").post("/services/create", service)
 
     def remove(self, view: ClusterView, manager: Node) -> None:
         """Remove the service. Failures are ignored."""
@@ -73,16 +72,16 @@ class Workload:
 
     def running(self, view: ClusterView, manager: Node) -> Counter[str]:
         """Return how many tasks run according to the managers, by node ID. Raises NoAnswer."""
-        query = filters({"service": [self.name], "desired-state": ["running"]})
-        tasks = engine_request(view, manager, f"/tasks{query}", "list the service's tasks")
+        query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
+        tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
         return Counter(task["NodeID"] for task in tasks if task["Status"]["State"] == "running")
 
     def errors(self, view: ClusterView, manager: Node) -> dict[str, str]:
         """Return the latest task error by node name. Unassigned tasks use the key ""."""
         try:
-            nodes = engine_request(view, manager, "/nodes", "list the swarm's nodes")
-            query = filters({"service": [self.name]})
-            tasks = engine_request(view, manager, f"/tasks{query}", "list the service's tasks")
+            nodes = view.engine(manager, "list the swarm's nodes").get("/nodes")
+            query = {"filters": {"service": [self.name]}}
+            tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
         except NoAnswer:
             return {}
         names = {node["ID"]: node["Description"]["Hostname"] for node in nodes}
@@ -96,8 +95,8 @@ class Workload:
 
     def containers(self, view: ClusterView, node: Node) -> list[str]:
         """Return the IDs of the service's containers that run on a node. Raises NoAnswer."""
-        query = filters({"label": [f"com.docker.swarm.service.name={self.name}"]})
-        containers = engine_request(view, node, f"/containers/json{query}", "list its containers")
+        query = {"filters": {"label": [f"com.docker.swarm.service.name={self.name}"]}}
+        containers = view.engine(node, "list its containers").get("/containers/json", query)
         return [container["Id"] for container in containers]
 
     def unreached(self, view: ClusterView, node: Node) -> list[Finding]:
@@ -142,17 +141,14 @@ class Workload:
             "AttachStdout": True,
             "Tty": True,
         }
-        path = f"/containers/{container}/exec"
+        path = f"/containers/{segment(container)}/exec"
         try:
-            exec_id = engine_request(view, node, path, action, method="POST", body=command)["Id"]
-            start = HttpRequest(
-                f"http://localhost/exec/{exec_id}/start",
-                "POST",
-                {"Detach": False, "Tty": True},
-                socket=SOCKET,
-                timeout=60,
+            exec_id = view.engine(node, action).post(path, command)["Id"]
+            # The answer is the command's output, which ``post`` would decode as JSON.
+            _, output = view.engine(node, action, timeout=60).fetch(
+                "POST", f"/exec/{segment(exec_id)}/start", body={"Detach": False, "Tty": True}
             )
-            lines = view.http(node, start, action=action).splitlines()
+            lines = output.decode().splitlines()
         except NoAnswer as error:
             return [], error.finding.reason
         names = [
@@ -164,14 +160,14 @@ class Workload:
 
 def remove_labelled(view: ClusterView, manager: Node, label: str) -> None:
     """Remove every service with a label. Raises NoAnswer if they cannot be listed."""
-    query = filters({"label": [label]})
-    for service in engine_request(view, manager, f"/services{query}", "list the swarm's services"):
+    query = {"filters": {"label": [label]}}
+    for service in view.engine(manager, "list the swarm's services").get("/services", query):
         _remove(view, manager, service["ID"])
 
 
 def _remove(view: ClusterView, manager: Node, service: str) -> None:
     try:
-        engine_request(view, manager, f"/services/{service}", "remove a service", method="DELETE")
+        view.engine(manager, "remove a service").delete(f"/services/{segment(service)}")
     except NoAnswer:
         return
 

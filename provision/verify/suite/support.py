@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.engine_api import engine_request
 from provision.verify.parallel import ParallelChecks
 
 
@@ -55,9 +54,7 @@ def listening(host: Any, port: int) -> list[str]:
 def engine_info(host: Any, cluster: ClusterView) -> dict[str, Any]:
     """Return the response of ``/info`` of the node's Engine; fail if it does not answer."""
     try:
-        return dict(
-            engine_request(cluster, node_of(host, cluster), "/info", "ask its Docker Engine")
-        )
+        return dict(cluster.engine(node_of(host, cluster), "ask its Docker Engine").get("/info"))
     except NoAnswer as error:
         fail_with([error.finding])
         raise

@@ -131,11 +131,11 @@ def test_one_run_applies_an_edit_of_the_project_file(job: Job) -> None:
 
 def test_jenkins_job_reports_the_line_that_failed_and_removes_the_cluster(job: Job) -> None:
     text = (job.source / "ci" / "Jenkinsfile").read_text()
-    test, clean, _ = re.findall(r"\bsh '(.+?)'", text)
+    test, cleanup, _ = re.findall(r"\bsh '(.+?)'", text)
     job.run(test, {"PROVISION_PLAY": "site.yml"}, expect=2)
     (problem,) = json.loads((job.folder / "reports" / "code-quality.json").read_text())
     assert problem["location"] == {"path": "site.yml", "lines": {"begin": 4}}
     assert "'release' is undefined" in problem["description"]
-    job.run(clean, {})
+    job.run(cleanup, {})
     labels: dict[str, Any] = {"label": f"provision.cluster={job.cluster}"}
     assert not docker.from_env().containers.list(all=True, filters=labels)

@@ -16,8 +16,8 @@ import pytest
 from tests.integration.cluster.secret_search import ProcessLog
 from tests.integration.command_line import provision
 
-PATIENCE = 300.0
-"""Seconds until a cluster has to be healthy. Other tests may keep the machine busy."""
+HEALTH_TIMEOUT = 300.0
+"""Seconds to wait for a healthy cluster. Other tests may keep the machine busy."""
 
 
 @dataclass(frozen=True)
@@ -75,10 +75,10 @@ class CommandLine:
     def wait_until_healthy(self) -> dict[str, Any]:
         """Wait until `status` reports a healthy cluster, and return its report.
 
-        A single check can fail, because autopilot considers a server unhealthy after 200 ms of
-        silence.
+        A single run of `status` can fail, because autopilot considers a server unhealthy after
+        200 ms without contact.
         """
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + HEALTH_TIMEOUT
         while True:
             result = self.run("status", "--json", expect=None)
             status: dict[str, Any] = json.loads(result.stdout)

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from tests.integration.cluster.conftest import CommandLine
 
 _INTERVAL = 0.02
-_READS = 50
-"""How often each process is read, because a new process may replace its program."""
+_READS_PER_PROCESS = 50
+"""Each process is read repeatedly, because a new process may replace its program with exec."""
 
 
 class ProcessLog:
@@ -50,11 +50,12 @@ class ProcessLog:
         self._thread.join()
 
     def _record(self) -> None:
-        reads = dict.fromkeys(_running(), _READS)  # older processes know no secrets
+        # Processes that started earlier cannot contain a secret, so they count as already read.
+        reads = dict.fromkeys(_running_processes(), _READS_PER_PROCESS)
         while not self._stopped.wait(_INTERVAL):
-            reads = {process: reads.get(process, 0) + 1 for process in _running()}
+            reads = {process: reads.get(process, 0) + 1 for process in _running_processes()}
             for process, count in reads.items():
-                if count <= _READS:
+                if count <= _READS_PER_PROCESS:
                     self._read(process)
 
     def _read(self, process: Path) -> None:
@@ -65,7 +66,7 @@ class ProcessLog:
                 continue
 
 
-def _running() -> list[Path]:
+def _running_processes() -> list[Path]:
     return [path for path in Path("/proc").iterdir() if path.name.isdigit()]
 
 
@@ -98,7 +99,7 @@ def files_on_node(
 ) -> set[tuple[str, str]]:
     """Return each secret that a user can read on a node, with its file or ``journal``.
 
-    Only files that changed after a time are searched, because older ones cannot contain a secret.
+    Files that last changed before ``since`` are skipped, because they cannot contain a secret.
     """
     search = f"""
         export LC_ALL=C
@@ -117,7 +118,7 @@ def files_on_node(
 def files_on_this_machine(
     folders: Sequence[Path], since: float, secrets: Mapping[str, str]
 ) -> set[tuple[str, str]]:
-    """Return each secret in files below the folders that changed after a time, with its file."""
+    """Search the folders' files that changed after ``since``; return each secret with its file."""
     search = f"""
         export LC_ALL=C
         secrets=$(cat)
@@ -128,7 +129,7 @@ def files_on_this_machine(
 
 
 def entries_changed_since(folder: Path, since: float) -> Iterator[Path]:
-    """Yield what changed in a folder that other processes use at the same time."""
+    """Yield a folder's entries that changed after ``since``, skipping any that disappear."""
     for path in folder.iterdir():
         with suppress(FileNotFoundError):
             if path.lstat().st_ctime > since:

@@ -13,7 +13,7 @@ import pytest
 
 from provision.resources import resource
 from tests.compat import ansible_venv
-from tests.integration.cluster.conftest import PATIENCE, CommandLine
+from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
 from tests.integration.command_line import changes
 from tests.integration.conftest import image_with_docker
 
@@ -62,21 +62,21 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         arguments = ("-e", "docker_python_sdk=true", *map(str, PLAYBOOKS))
         output = run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
         # monitoring.yml configures Docker and Consul again, and finds nothing to change.
-        second = re.search(
+        second_pass = re.search(
             r"\nPLAY \[Configure Docker.*?(?=\nPLAY \[Export metrics)",
             output,
             re.DOTALL,
         )
-        assert second
-        assert "changed: " not in second[0]
+        assert second_pass
+        assert "changed: " not in second_pass[0]
         # Check mode skips tasks, and Ansible renders some keywords of skipped tasks, too.
         consul = str(resource("playbooks", "consul.yml"))
         run_ansible(cluster, "ansible-playbook", "--check", consul, strategy="mitogen_linear")
         assert changes(cluster.run("bootstrap").stdout) == 0
-        again = cluster.run("play", str(PLAYBOOKS[1])).stdout
-        assert set(re.findall(r"changed=(\d+)", again)) == {"0"}
+        play_output = cluster.run("play", str(PLAYBOOKS[1])).stdout
+        assert set(re.findall(r"changed=(\d+)", play_output)) == {"0"}
         assert not any(cluster.verify().values())
-        deadline = time.monotonic() + PATIENCE  # for Prometheus's first scrape
+        deadline = time.monotonic() + HEALTH_TIMEOUT  # for Prometheus's first scrape
         while (status := cluster.run("monitoring", "status", expect=None)).returncode:
             assert time.monotonic() < deadline, status.stdout + status.stderr
             time.sleep(3)

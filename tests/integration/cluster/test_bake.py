@@ -40,7 +40,7 @@ INSTALLING = "installing Docker and Consul once, on a temporary node"
 
 @dataclass
 class Run:
-    """One `up` and what it reported."""
+    """One run of `up`, with its output and task results."""
 
     workspace: Path
     name: str
@@ -67,7 +67,7 @@ class Run:
         self.lines += [line.text for line in lines]
 
     def close(self) -> None:
-        """Keep the lines."""
+        """Do nothing, so that the tests can still read the lines."""
 
     def watch(self, event: Event) -> None:
         if isinstance(event, TaskStarted):
@@ -108,7 +108,7 @@ def proxy() -> Iterator[list[str]]:
 def runs(
     tmp_path_factory: pytest.TempPathFactory, engine: Engine, proxy: list[str]
 ) -> Iterator[list[Run]]:
-    """Kill an `up` that installs, then run two at the same time that need the same image."""
+    """Kill `up` while it installs, then create two clusters from one image at the same time."""
     workspace = tmp_path_factory.mktemp("workspace")
     runs = [Run(workspace, "test-bake-a"), Run(workspace, "test-bake-b")]
     try:
@@ -154,7 +154,7 @@ def test_clusters_with_the_same_settings_install_once(
     assert engine.client.containers.list(all=True, filters={"label": temporary}) == []
 
 
-def test_nodes_from_the_image_are_only_configured(runs: list[Run]) -> None:
+def test_nodes_from_the_image_need_only_configuration(runs: list[Run]) -> None:
     for run in runs:
         assert run.changed == {
             "docker : Create the folder for certificates",

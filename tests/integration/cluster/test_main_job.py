@@ -55,7 +55,7 @@ def test_every_check_passes_and_is_in_the_reports(cluster: CommandLine) -> None:
     assert "Swarm leader" in page.read_text()
 
 
-def test_every_node_is_reached_by_name_with_plain_ssh(cluster: CommandLine) -> None:
+def test_every_node_is_reachable_by_name_with_plain_ssh(cluster: CommandLine) -> None:
     for number in (1, 2, 3):
         assert cluster.on(number, "hostname").strip() == cluster.node(number)
 
@@ -73,8 +73,8 @@ def test_consul_has_three_voters_and_replicates_keys(cluster: CommandLine) -> No
     value = uuid.uuid4().hex
     cluster.run("consul", "kv", "put", "test/key", value)
     for number in ("2", "3"):
-        read = cluster.run("consul", "--node", number, "kv", "get", "test/key")
-        assert read.stdout.strip() == value
+        result = cluster.run("consul", "--node", number, "kv", "get", "test/key")
+        assert result.stdout.strip() == value
 
 
 def test_consul_ui_is_reachable_only_through_a_tunnel(cluster: CommandLine) -> None:
@@ -104,7 +104,7 @@ def _tunnel(cluster: CommandLine, remote: int) -> Iterator[int]:
                 socket.create_connection(("127.0.0.1", port), timeout=1).close()
                 break
             except OSError:
-                assert time.monotonic() < deadline, "ssh opens no tunnel"
+                assert time.monotonic() < deadline, "ssh did not open the tunnel"
                 time.sleep(0.1)
         yield port
     finally:
@@ -148,7 +148,7 @@ def test_secrets_are_private_and_not_printed(cluster: CommandLine) -> None:
         assert secret not in output.stdout + output.stderr
 
 
-SECRET_FILES_ON_NODES = ("/etc/consul.d/", "/var/lib/consul/", "/etc/docker/tls/")
+SECRET_FOLDERS_ON_NODES = ("/etc/consul.d/", "/var/lib/consul/", "/etc/docker/tls/")
 """Folders in which nodes store secrets for root and for Consul's user."""
 
 
@@ -157,14 +157,16 @@ def test_secrets_are_in_no_process_and_in_no_unexpected_file(
 ) -> None:
     """Search everything that `up` and `bootstrap` wrote, and the processes that ran meanwhile."""
     secrets = secrets_of(cluster)
-    assert any(b"consul\0agent\0" in text for text in processes.texts), "nodes are not recorded"
+    assert any(b"consul\0agent\0" in text for text in processes.texts), (
+        "the nodes' processes were not recorded"
+    )
     leaked = {
         (name, text.replace(b"\0", b" ").decode(errors="replace")[:200])
         for name, value in secrets.items()
         for text in processes.texts
         if value.encode() in text
     }
-    assert not leaked, "in a command line or environment"
+    assert not leaked, "secrets appear in the command line or environment of a process"
 
     folders = [cluster.folder, cache_directory(), Path.home() / ".docker", Path.home() / ".ssh"]
     folders += entries_changed_since(Path(tempfile.gettempdir()), processes.started)
@@ -175,9 +177,11 @@ def test_secrets_are_in_no_process_and_in_no_unexpected_file(
         assert Path(path).stat().st_mode & 0o077 == 0, f"others can read {path}"
 
     for number in (1, 2, 3):
-        on_node = files_on_node(cluster, number, processes.started, secrets)
-        assert {path for _, path in on_node if not path.startswith(SECRET_FILES_ON_NODES)} == set()
-        keys = {name for name, _ in on_node if name.startswith("private key")}
+        secrets_on_node = files_on_node(cluster, number, processes.started, secrets)
+        assert {
+            path for _, path in secrets_on_node if not path.startswith(SECRET_FOLDERS_ON_NODES)
+        } == set()
+        keys = {name for name, _ in secrets_on_node if name.startswith("private key")}
         server_key = f"servers/{cluster.node(number)}-key.pem"
         assert keys == {f"private key consul/{server_key}", f"private key tls/{server_key}"}
         # Every user can read the host name. Finding it proves that the search works.

@@ -15,7 +15,7 @@ import pytest
 from tests.integration.cluster.conftest import CommandLine
 from tests.soak import faults
 from tests.soak.cluster import SoakCluster
-from tests.soak.kills import KEPT, leftovers, lost
+from tests.soak.kills import KEPT, leftovers, lost_data
 from tests.soak.model import Kill
 from tests.soak.operate import recover
 
@@ -60,7 +60,7 @@ UP = ("up", "--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "dock
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SoakCluster]:
-    """Create three managers. Every command that does it is killed once and then repeated."""
+    """Create three managers. Kill `up`, `bootstrap` and `down` once each, then run them again."""
     folder = tmp_path_factory.mktemp("workspace")
     cluster = SoakCluster(folder, f"f{uuid.uuid4().hex[:6]}", folder / "log")
     try:
@@ -77,7 +77,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SoakCluster]:
 
 
 @pytest.mark.parametrize("name", faults.FAULTS)
-def test_suggested_commands_repair_the_cluster_after(
+def test_suggested_commands_repair_the_cluster_after_a_fault(
     cluster: SoakCluster, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(faults, "PAUSE", 5)
@@ -94,7 +94,7 @@ def test_suggested_commands_repair_the_cluster_after(
         assert not any(command_line.verify("-k", "swarm").values())
     commands = recover(cluster, heals=fault.heals)
     assert commands or name not in BROKEN_UNTIL_REPAIRED
-    assert not list(lost(cluster))
+    assert not list(lost_data(cluster))
     if name == LOST_MACHINE:
         assert not any(command_line.verify().values())
 

@@ -1,4 +1,4 @@
-"""Fixtures for the tests of machines."""
+"""Provide fixtures for the machine tests."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.node
 
 
 def ssh(config: Path, node: str, command: str, timeout: float = 120) -> str:
-    """Run a command with OpenSSH from a directory that has nothing to do with the cluster."""
+    """Run a command with OpenSSH from outside the cluster's directory."""
     result = subprocess.run(
         ["ssh", "-F", str(config), "-o", "BatchMode=yes", node, command],
         cwd="/",
@@ -90,8 +90,8 @@ def test_cpu_and_memory_limits_apply_inside_a_node(fresh_lab: Any) -> None:
         "cat /sys/fs/cgroup/memory/memory.limit_in_bytes /sys/fs/cgroup/memory.max;"
         "cat /sys/fs/cgroup/cpu/cpu.cfs_quota_us /sys/fs/cgroup/cpu.max"
     )
-    printed: Any = container.exec_run(["sh", "-c", f"({read_limits}) 2>/dev/null"]).output
-    output = printed.decode()
+    raw_output: Any = container.exec_run(["sh", "-c", f"({read_limits}) 2>/dev/null"]).output
+    output = raw_output.decode()
     memory, quota = output.splitlines()[:2]
     assert int(memory) == 512 * 1024 * 1024
     assert int(quota.split()[0]) == 50_000
@@ -107,7 +107,7 @@ def test_a_node_cannot_set_the_hosts_clock(shared_lab: Any) -> None:
     )
     assert "cannot set date: Operation not permitted" in output
     assert not int(output.split()[-1], 16) >> capabilities.NAMES.index("SYS_TIME") & 1
-    # A privileged node has the capability, so there only the seccomp filter prevents it.
+    # A privileged node has the capability, so only the seccomp filter protects the clock.
     with pytest.raises(
         docker.errors.ContainerError, match="cannot set date: Operation not permitted"
     ):
@@ -206,7 +206,7 @@ def test_a_node_keeps_its_address_when_its_network_is_recreated(
     assert endpoint == node.endpoint
 
 
-def test_start_restores_the_address_of_a_node_that_was_connected_with_another_one(
+def test_start_restores_the_address_of_a_node_after_it_was_changed(
     shared_lab: Any, engine: docker.DockerClient
 ) -> None:
     (node,) = shared_lab.nodes
@@ -229,13 +229,14 @@ def test_a_failed_boot_reports_the_node_and_its_last_log_lines(
         container.start()
         container.wait()
         container.commit(
-            *broken_image.split(":"), changes='ENTRYPOINT ["sh","-c","echo no rocket fuel; exit 3"]'
+            *broken_image.split(":"),
+            changes='ENTRYPOINT ["sh","-c","echo simulated failure; exit 3"]',
         )
         broken_spec = MachineSpec(spec.name, 1, cpus=1, memory=512, image=broken_image)
         with pytest.raises(MachineError, match="did not boot") as caught:
             fresh_lab.driver.create(fresh_lab.cluster, broken_spec, ignore_progress)
         assert caught.value.host == spec.name
-        assert "no rocket fuel" in (caught.value.hint or "")
+        assert "simulated failure" in (caught.value.hint or "")
         fresh_lab.driver.destroy(fresh_lab.cluster, spec.name)
     finally:
         container.remove(force=True)
@@ -296,7 +297,7 @@ def test_prepare_skips_a_subnet_that_another_cluster_takes_meanwhile(
     first, second = list(subnets.candidates(fresh_lab.store.name))[:2]
     client = docker.from_env()
     other_network = client.networks.create(
-        f"{fresh_lab.store.name}-rival",
+        f"{fresh_lab.store.name}-other",
         ipam=docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=str(first))]),
     )
     try:
@@ -321,9 +322,9 @@ def test_destroy_and_cleanup_remove_everything_of_a_cluster(
     name, destroy = fresh_lab.store.name, fresh_lab.driver.destroy
     fresh_lab.driver.cleanup(fresh_lab.cluster)
     assert engine.networks.list(names=[network_name(name)]), "a network in use was removed"
-    with ThreadPoolExecutor() as commands:  # a command may be killed and run again meanwhile
+    with ThreadPoolExecutor() as pool:  # A rerun can overlap with a killed command.
         for _ in range(2):
-            list(commands.map(lambda node: destroy(fresh_lab.cluster, node.name), 2 * nodes))
+            list(pool.map(lambda node: destroy(fresh_lab.cluster, node.name), 2 * nodes))
     fresh_lab.driver.cleanup(fresh_lab.cluster)
     label: dict[str, Any] = {"label": f"provision.cluster={name}"}
     assert engine.containers.list(all=True, filters=label) == []

@@ -49,7 +49,7 @@ def test_commands_refuse_a_cluster_of_the_same_name_in_another_workspace(
     driver = fresh_lab.driver
     driver.prepare(cluster, [spec], ignore_progress)
     driver.create(cluster, spec, ignore_progress)
-    other_workspace = tmp_path / "there" / ".provision"
+    other_workspace = tmp_path / "other" / ".provision"
     other_store = ClusterStore(other_workspace, store.name)
     other_cluster = dataclasses.replace(
         cluster, directory=other_store.directory, identity="another"

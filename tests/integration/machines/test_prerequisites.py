@@ -42,7 +42,7 @@ class Host:
         return subprocess.CompletedProcess(script, result.returncode, output, errors)
 
     def add_user(self, name: str, *, sudo: bool) -> None:
-        """Create a user with a checkout whose Python environment is already there."""
+        """Create a user with a checkout that already has a Python environment."""
         archive = io.BytesIO()
         with tarfile.open(fileobj=archive, mode="w") as tar:
             for file in FILES:
@@ -59,8 +59,8 @@ class Host:
     def prerequisites(self, user: str, variables: str = "") -> subprocess.CompletedProcess[str]:
         return self.run(f"su - {user} -c '{variables} scripts/prerequisites'")
 
-    def engine_in_older_login(self, user: str) -> subprocess.CompletedProcess[str]:
-        """Ask for the Engine's version in a login from before the user joined the group."""
+    def docker_version_in_old_login(self, user: str) -> subprocess.CompletedProcess[str]:
+        """Run `docker version` in a login that started before the user joined the docker group."""
         return self.run(
             f"cd /home/{user} && setpriv --reuid {user} --regid {user} --clear-groups "
             "timeout 20 python3 provision/cli/docker_group.py docker version"
@@ -90,16 +90,16 @@ def test_a_user_without_sudo_gets_the_commands_for_an_administrator(host: Host) 
     assert "docker-cli" in commands
     assert host.run(f"set -e\n{commands}").returncode == 0
 
-    satisfied = host.prerequisites("alice")
-    assert (satisfied.returncode, satisfied.stdout, satisfied.stderr) == (0, "", "")
-    assert host.engine_in_older_login("alice").returncode == 0
+    second_run = host.prerequisites("alice")
+    assert (second_run.returncode, second_run.stdout, second_run.stderr) == (0, "", "")
+    assert host.docker_version_in_old_login("alice").returncode == 0
 
 
 def test_a_user_with_sudo_gets_a_running_engine_and_access_to_it(host: Host) -> None:
     host.add_user("bob", sudo=True)
     host.run("systemctl stop docker.socket docker")
     assert host.prerequisites("bob").returncode == 0
-    assert host.engine_in_older_login("bob").returncode == 0
+    assert host.docker_version_in_old_login("bob").returncode == 0
 
 
 def test_a_member_of_the_docker_group_needs_no_sudo(host: Host) -> None:

@@ -1,4 +1,4 @@
-"""Create nodes on a remote Docker Engine: that of another cluster's node, reached over TLS.
+"""Create nodes over TLS on a remote Docker Engine, which runs on another cluster's node.
 
 This machine has no route to the network of its containers, as with Docker Desktop.
 """
@@ -134,12 +134,12 @@ def test_up_continues_after_its_engine_stopped(remote: Remote) -> None:
         while "creating" not in (line := process.stdout.readline()):
             assert line, "no machine was created"
         remote.host.on(1, "systemctl stop docker.socket docker")
-        printed = process.stdout.read()
-    assert process.returncode == 1, printed
-    assert printed.count("error: ") == 1
-    assert "error: the driver 'docker' stopped working: " in printed
-    assert "does not answer" in printed
-    assert "hint: start this Engine" in printed
+        output = process.stdout.read()
+    assert process.returncode == 1, output
+    assert output.count("error: ") == 1
+    assert "error: the driver 'docker' stopped working: " in output
+    assert "does not answer" in output
+    assert "hint: start this Engine" in output
     remote.host.on(1, "systemctl start docker")
     provision("--cluster", name, *command, folder=remote.folder, env=remote.engine)
     assert second_cluster.on(2, "docker version --format '{{.Server.Os}}'").strip() == "linux"
@@ -161,9 +161,19 @@ def test_nodes_on_an_engine_in_a_vm_are_reached_on_the_loopback_interface(remote
             while not socket.exists():
                 assert forwarder.poll() is None
                 time.sleep(0.1)
-            up_options = ("--cluster", name, "up", "--nodes", "1", "--cpus", "1", "--memory", "512")
+            up_arguments = (
+                "--cluster",
+                name,
+                "up",
+                "--nodes",
+                "1",
+                "--cpus",
+                "1",
+                "--memory",
+                "512",
+            )
             engine = {"DOCKER_HOST": f"unix://{socket}"}
-            provision(*up_options, folder=remote.folder, env=engine)
+            provision(*up_arguments, folder=remote.folder, env=engine)
             cluster = CommandLine(remote.folder, name)
             assert (
                 cluster.run("machine", "url", "1").stdout.strip() == f"tcp://127.0.0.1:{ports[1]}"

@@ -1,7 +1,7 @@
-"""Imitate the internet services from which `provision up` installs, on this machine.
+"""Run local stand-ins for the internet services that `provision up` downloads from.
 
-A registry has debian:bookworm, and an HTTPS server has Docker's packages and Consul's releases.
-They use the real protocols. The Debian image of the registry trusts their certificate authority.
+A registry serves debian:bookworm, and an HTTPS server serves Docker's packages and Consul's
+releases. Both use the real protocols. The Debian image trusts the server's certificate authority.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.http_proxy import default_address
 from tests.integration.online.docker_packages import docker_packages
 from tests.integration.online.registry import registry
-from tests.integration.online.sites import CONSUL, sites
+from tests.integration.online.sites import CONSUL_VERSION, download_sites
 
 
 @dataclass(frozen=True)
@@ -34,12 +34,12 @@ class Online:
     """A cluster that was installed from these services.
 
     Parameters:
-        up: the output of `provision up`.
+        up_output: the output of `provision up`.
         requests: ``METHOD PATH`` of each request to the HTTPS server.
     """
 
     cluster: CommandLine
-    up: str
+    up_output: str
     requests: list[str]
 
 
@@ -49,7 +49,10 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
     cluster = CommandLine(tmp_path_factory.mktemp("workspace"), f"o{uuid.uuid4().hex[:6]}")
     with (
         registry() as (address, authority),
-        https_server(sites(), authority, tmp_path_factory.mktemp("server")) as (url, requests),
+        https_server(download_sites(), authority, tmp_path_factory.mktemp("server")) as (
+            url,
+            requests,
+        ),
         pytest.MonkeyPatch.context() as environment,
     ):
         environment.setenv("PROVISION_REGISTRY", f"{address}/library")
@@ -59,17 +62,17 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
             # This is the default since Engine 29.
             "docker_daemon_options": {"features": {"containerd-snapshotter": True}},
             "consul_release_url": f"{url}/consul",
-            "consul_version": CONSUL,
+            "consul_version": CONSUL_VERSION,
         }
         try:
             size = ("--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "docker")
             options = ("--driver-option", "image-source=registry", "-e", json.dumps(variables))
-            up = cluster.run("up", "-v", *size, *options, timeout=1200).stdout
+            up_output = cluster.run("up", "-v", *size, *options, timeout=1200).stdout
             # Configure an unreachable proxy. Nodes must connect to their own services directly.
             for number in (1, 2, 3):
                 cluster.on(number, "echo http_proxy=http://127.0.0.1:9 >> /etc/environment")
             cluster.run("bootstrap")
-            yield Online(cluster, up, requests)
+            yield Online(cluster, up_output, requests)
         finally:
             if cluster.state.exists():
                 cluster.run("down", "--yes", expect=None)

@@ -1,7 +1,7 @@
-"""Build Docker's own packages of a recent Docker Engine from the programs in Debian testing.
+"""Repack the recent Docker Engine from Debian testing in the layout of Docker's own packages.
 
 Docker's repository is not reachable everywhere, and Debian's releases have older Engines. The
-programs need no newer libc than Debian 12's.
+programs run with Debian 12's libc.
 """
 
 from __future__ import annotations
@@ -25,8 +25,9 @@ class Package:
     """One of Docker's packages.
 
     Parameters:
-        programs: paths in the package, with the Debian package and the path that they come from.
-        units: systemd units to enable and start, with the Debian package that they come from.
+        version_of: the Debian package whose version this package uses.
+        programs: the source of each path in this package, as a Debian package and a path in it.
+        units: the Debian package that provides each systemd unit to enable and start.
     """
 
     name: str
@@ -87,7 +88,7 @@ for unit in {units}; do systemctl enable -q "$unit"; deb-systemd-invoke start "$
 
 
 def docker_packages() -> list[Path]:
-    """Return the files of the packages."""
+    """Return the .deb files, and build them on first use."""
     return sorted(cached_folder("docker-ce", _build).glob("*.deb"))
 
 
@@ -105,7 +106,7 @@ def install_docker(ssh_config: Path, node: str) -> None:
 def _build(folder: Path) -> None:
     roots = folder / "roots"
     roots.mkdir()
-    # runc comes from Debian 12, because testing's needs a newer libc.
+    # runc comes from Debian 12, because the one in testing needs a newer libc.
     sources = {"testing": ("containerd", "docker-cli", "docker.io"), "bookworm": ("runc",)}
     versions = {}
     for release, names in sources.items():

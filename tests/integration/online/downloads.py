@@ -20,7 +20,7 @@ from provision.machines.places import cache_directory
 
 
 def cached_folder(name: str, make: Callable[[Path], None]) -> Path:
-    """Return a folder that is created once and then kept. An interrupted run leaves none.
+    """Return a cached folder, and create it atomically on first use.
 
     Parameters:
         make: the function that fills an empty folder.
@@ -59,10 +59,10 @@ def wait_for_port(address: str) -> None:
 
 
 def download(release: str, names: Sequence[str], folder: Path) -> list[Path]:
-    """Download packages of a Debian release from this host's mirror, checked by apt."""
+    """Download packages of a Debian release from this host's mirror. apt verifies them."""
     mirror = host_mirror(release)
     if mirror is None or mirror.keyring is None:
-        pytest.fail("apt's sources on this host name no Debian mirror to take packages from")
+        pytest.fail("this host's apt sources contain no Debian mirror")
     state = folder / f"apt-{release}"
     for path in (state / "lists" / "partial", state / "cache" / "archives" / "partial"):
         path.mkdir(parents=True)

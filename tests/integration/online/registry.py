@@ -1,4 +1,4 @@
-"""Run a registry that has ``debian:bookworm``, as Docker Hub does."""
+"""Run a registry that serves ``debian:bookworm``, as Docker Hub does."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from tests.integration.online.downloads import cached_folder, download, unused_p
 
 BASE = "library/debian:bookworm"
 
-# Make the image of mmdebstrap similar to Debian's official one. Its mirror cannot be reached, as if
-# it were behind a firewall.
+# Make mmdebstrap's image resemble Debian's official one. The configured mirror is unreachable, as
+# if a firewall blocked it.
 _CUSTOMIZE_IMAGE = r"""
 set -e
 cd "$1"

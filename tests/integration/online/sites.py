@@ -1,4 +1,4 @@
-"""Imitate the folders of download.docker.com and releases.hashicorp.com."""
+"""Build local stand-ins for download.docker.com and releases.hashicorp.com."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from pathlib import Path
 from tests.integration.online.docker_packages import docker_packages
 from tests.integration.online.downloads import cached_folder, download
 
-CONSUL = "1.8.7"
+CONSUL_VERSION = "1.8.7"
 """The newest version of Consul in Debian."""
 
 
-def sites() -> Path:
+def download_sites() -> Path:
     """Return a folder with Docker's ``linux/debian/...`` and HashiCorp's ``consul/...``."""
     return cached_folder("sites", _build)
 
@@ -29,13 +29,13 @@ def _build(folder: Path) -> None:
         parameters = ("--passphrase", "", "--quick-gen-key", "tests@localhost", "rsa3072")
         subprocess.run([*gpg, *parameters], check=True, capture_output=True)
         try:
-            _docker_repository(folder / "linux" / "debian", gpg)
-            _consul_release(folder, gpg)
+            _build_docker_repository(folder / "linux" / "debian", gpg)
+            _build_consul_release(folder, gpg)
         finally:
             subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
 
 
-def _docker_repository(root: Path, gpg: list[str]) -> None:
+def _build_docker_repository(root: Path, gpg: list[str]) -> None:
     pool = Path("dists", "bookworm", "pool", "stable", "amd64")
     (root / pool).mkdir(parents=True)
     stanzas = []
@@ -52,7 +52,7 @@ def _docker_repository(root: Path, gpg: list[str]) -> None:
     index.parent.mkdir(parents=True)
     index.write_text("\n".join(stanzas), encoding="utf-8")
     index.with_suffix(".gz").write_bytes(gzip.compress(index.read_bytes()))
-    sums = "".join(
+    checksums = "".join(
         f" {hashlib.sha256(file.read_bytes()).hexdigest()} {file.stat().st_size} "
         f"{file.relative_to(release)}\n"
         for file in (index, index.with_suffix(".gz"))
@@ -60,7 +60,7 @@ def _docker_repository(root: Path, gpg: list[str]) -> None:
     (release / "Release").write_text(
         "Origin: Docker\nLabel: Docker CE\nSuite: bookworm\nCodename: bookworm\n"
         f"Date: {formatdate(usegmt=True)}\nArchitectures: amd64\nComponents: stable\n"
-        f"SHA256:\n{sums}",
+        f"SHA256:\n{checksums}",
         encoding="ascii",
     )
     sign = [*gpg, "--output", str(release / "InRelease"), "--clearsign"]
@@ -68,17 +68,19 @@ def _docker_repository(root: Path, gpg: list[str]) -> None:
     subprocess.run([*gpg, "--armor", "--output", root / "gpg", "--export"], check=True)
 
 
-def _consul_release(folder: Path, gpg: list[str]) -> None:
-    root = folder / "consul" / CONSUL
+def _build_consul_release(folder: Path, gpg: list[str]) -> None:
+    root = folder / "consul" / CONSUL_VERSION
     root.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as scratch:
         (package,) = download("bullseye", ["consul"], Path(scratch))
         subprocess.run(["dpkg-deb", "-x", package, Path(scratch, "root")], check=True)
-        archive = root / f"consul_{CONSUL}_linux_amd64.zip"
-        with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as files:
-            files.write(Path(scratch, "root", "usr", "bin", "consul"), "consul")
-    sums = root / f"consul_{CONSUL}_SHA256SUMS"
+        archive = root / f"consul_{CONSUL_VERSION}_linux_amd64.zip"
+        with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as zip_file:
+            zip_file.write(Path(scratch, "root", "usr", "bin", "consul"), "consul")
+    checksums = root / f"consul_{CONSUL_VERSION}_SHA256SUMS"
     digest = hashlib.sha256(archive.read_bytes()).hexdigest()
-    other_archive = f"consul_{CONSUL}_darwin_amd64.zip"
-    sums.write_text(f"{'0' * 64}  {other_archive}\n{digest}  {archive.name}\n", encoding="ascii")
-    subprocess.run([*gpg, "--output", f"{sums}.sig", "--detach-sign", sums], check=True)
+    other_archive = f"consul_{CONSUL_VERSION}_darwin_amd64.zip"
+    checksums.write_text(
+        f"{'0' * 64}  {other_archive}\n{digest}  {archive.name}\n", encoding="ascii"
+    )
+    subprocess.run([*gpg, "--output", f"{checksums}.sig", "--detach-sign", checksums], check=True)

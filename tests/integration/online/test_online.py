@@ -16,13 +16,15 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
 
 
 def test_up_installs_from_a_registry_and_the_vendors_releases(online: Online) -> None:
-    for line in (
+    for pattern in (
         r"node image: building provision-node:\S+ from 127\.0\.0\.1:\d+/library/debian:bookworm",
         r"Docker from https://\S+/linux: \S+ answers",
         r"Install the selected version\] \*+\n(?!skipping)",
         r"Consul from release: https://\S+/consul has 1\.8\.7",
     ):
-        assert re.search(line, online.up), f"{line}\n{online.up}\n{online.requests}"
+        assert re.search(pattern, online.up_output), (
+            f"{pattern}\n{online.up_output}\n{online.requests}"
+        )
     packages = online.cluster.on(1, "dpkg-query -W -f '${Package} ' 'docker*' 'containerd*'")
     assert {"docker-ce", "docker-ce-cli", "containerd.io"} <= set(packages.split())
     assert "/usr/local/bin/consul" in online.cluster.on(1, "command -v consul")
@@ -34,7 +36,7 @@ def test_every_check_passes_with_the_containerd_image_store(online: Online) -> N
 
 
 def test_an_image_is_recognized_if_its_id_differs_on_the_nodes(online: Online) -> None:
-    """The IDs differ because the nodes use another image store than this machine."""
+    """The IDs differ because the nodes use a different image store than this machine."""
     cluster, engine = online.cluster, docker.from_env()
     name = f"{cluster.cluster}:1"
     cluster.run("image", "pack", name, "--program", "/bin/true", "-o", "true.tar")

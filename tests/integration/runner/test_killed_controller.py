@@ -1,4 +1,4 @@
-"""Kill the controller. Its programs end, and the next run starts the pending handlers."""
+"""Test that killing the controller ends its programs, and the next run runs pending handlers."""
 
 from __future__ import annotations
 
@@ -18,20 +18,20 @@ PLAY = """
 - hosts: all
   gather_facts: false
   handlers:
-    - name: restart it
+    - name: restart service
       command: touch /root/killed-restarted
   tasks:
     - copy: {content: "1\\n", dest: /root/killed-conf}
-      notify: restart it
-    - command: sleep {{ nap }}
+      notify: restart service
+    - command: sleep {{ seconds }}
 """
-RUNNING = "- hosts: all\n  tasks:\n    - command: pgrep -f '^sleep 987'\n"
-CLEAN = "- hosts: all\n  tasks:\n    - file: {path: '{{ item }}', state: absent}\n      loop: "
-CLEAN += "[/root/killed-conf, /root/killed-restarted]\n"
+FIND_SLEEP = "- hosts: all\n  tasks:\n    - command: pgrep -f '^sleep 987'\n"
+CLEANUP = "- hosts: all\n  tasks:\n    - file: {path: '{{ item }}', state: absent}\n      loop: "
+CLEANUP += "[/root/killed-conf, /root/killed-restarted]\n"
 
 
 @pytest.fixture
-def command(node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Any]:
+def start_play(node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Any]:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "state"))
     Path("hosts").write_text(
@@ -52,20 +52,20 @@ def command(node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Calla
     return start
 
 
-def programs_end(command: Callable[..., Any]) -> bool:
-    """Return whether the programs on the node end after a while.
+def programs_end(start_play: Callable[..., Any]) -> bool:
+    """Return whether the programs on the node end within a minute.
 
     The agent kills them when it notices that its channel is closed.
     """
     deadline = time.monotonic() + 60
-    while (exit_code := command(RUNNING).wait()) != 2 and time.monotonic() < deadline:
+    while (exit_code := start_play(FIND_SLEEP).wait()) != 2 and time.monotonic() < deadline:
         time.sleep(0.25)
     return bool(exit_code == 2)
 
 
-def test_the_next_run_starts_the_handlers_of_a_killed_run(command: Callable[..., Any]) -> None:
-    assert command(CLEAN).wait() == 0
-    killed = command(PLAY, "-e", "nap=987")
+def test_the_next_run_starts_the_handlers_of_a_killed_run(start_play: Callable[..., Any]) -> None:
+    assert start_play(CLEANUP).wait() == 0
+    killed = start_play(PLAY, "-e", "seconds=987")
     for line in killed.stdout:
         if line.startswith("TASK [command]"):
             break
@@ -73,18 +73,20 @@ def test_the_next_run_starts_the_handlers_of_a_killed_run(command: Callable[...,
     killed.send_signal(signal.SIGKILL)
     killed.wait()
     assert list(Path("state/handlers").iterdir())
-    assert programs_end(command)
+    assert programs_end(start_play)
 
-    next_run = command(PLAY, "-e", "nap=0")
+    next_run = start_play(PLAY, "-e", "seconds=0")
     output, _ = next_run.communicate()
     assert next_run.returncode == 0
-    assert "RUNNING HANDLER [restart it]" in output
+    assert "RUNNING HANDLER [restart service]" in output
     assert not Path("state").exists()
-    assert command(CLEAN).wait() == 0
+    assert start_play(CLEANUP).wait() == 0
 
 
-def test_an_abort_kills_the_program_on_the_node(command: Callable[..., Any]) -> None:
-    process = command(PLAY.replace("notify: restart it", "changed_when: false"), "-e", "nap=987")
+def test_an_abort_kills_the_program_on_the_node(start_play: Callable[..., Any]) -> None:
+    process = start_play(
+        PLAY.replace("notify: restart service", "changed_when: false"), "-e", "seconds=987"
+    )
     for line in process.stdout:
         if line.startswith("TASK [command]"):
             break
@@ -93,5 +95,5 @@ def test_an_abort_kills_the_program_on_the_node(command: Callable[..., Any]) -> 
     output, _ = process.communicate()
     assert process.returncode == 99
     assert "aborted" in output
-    assert programs_end(command)
-    assert command(CLEAN).wait() == 0
+    assert programs_end(start_play)
+    assert start_play(CLEANUP).wait() == 0

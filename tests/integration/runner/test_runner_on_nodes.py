@@ -69,7 +69,7 @@ def play(node: Any, tmp_path: Path) -> Play:
     return play
 
 
-def test_facts_come_with_the_session(play: Play, node: Any) -> None:
+def test_facts_are_gathered_from_the_node(play: Play, node: Any) -> None:
     recorder = play(
         "- debug: {msg: '{{ ansible_facts.hostname }} {{ ansible_system }}'}", facts=True
     )
@@ -80,11 +80,11 @@ def test_a_second_run_changes_nothing(play: Play, tmp_path: Path) -> None:
     (tmp_path / "templates").mkdir()
     (tmp_path / "templates" / "t.j2").write_text("for {{ inventory_hostname }}\n")
     tasks = """
-        - file: {path: /tmp/engine-test, state: directory, mode: '0750'}
-        - template: {src: t.j2, dest: /tmp/engine-test/t, mode: '0640'}
-        - lineinfile: {path: /tmp/engine-test/t, line: more}
+        - file: {path: /tmp/runner-test, state: directory, mode: '0750'}
+        - template: {src: t.j2, dest: /tmp/runner-test/t, mode: '0640'}
+        - lineinfile: {path: /tmp/runner-test/t, line: more}
           when: false
-        - command: cat /tmp/engine-test/t
+        - command: cat /tmp/runner-test/t
           changed_when: false
     """
     first = play(tasks)
@@ -92,13 +92,13 @@ def test_a_second_run_changes_nothing(play: Play, tmp_path: Path) -> None:
     assert first.last()["stdout"] == "for real"
     second = play(tasks)
     assert (second.exit_code, second.changed()) == (0, 0)
-    play("- file: {path: /tmp/engine-test, state: absent}")
+    play("- file: {path: /tmp/runner-test, state: absent}")
 
 
 def test_check_mode_changes_nothing(play: Play) -> None:
-    tasks = "- copy: {content: x, dest: /tmp/engine-check}\n"
+    tasks = "- copy: {content: x, dest: /tmp/runner-check}\n"
     assert play(tasks, check=True).changed() == 1
-    recorder = play("- stat: {path: /tmp/engine-check}\n")
+    recorder = play("- stat: {path: /tmp/runner-check}\n")
     assert recorder.last()["stat"]["exists"] is False
     dry_run = play(tasks, check=True, exit_on_change=True)
     assert dry_run.exit_code == 3
@@ -122,8 +122,8 @@ def test_a_task_that_exceeds_its_timeout_is_killed_on_the_node(play: Play) -> No
         - command: pgrep -f 'sleep 424[2]'
           failed_when: false
           changed_when: false
-          register: left
-        - debug: {msg: "{{ left.rc }}"}
+          register: pgrep
+        - debug: {msg: "{{ pgrep.rc }}"}
     """)
     assert recorder.last()["msg"] == 1
     results = [event.result for event in recorder.events if isinstance(event, HostFinished)]
@@ -150,8 +150,8 @@ def test_an_unreachable_host_does_not_stop_the_others(play: Play) -> None:
 def test_raw_needs_no_agent_and_sessions_can_be_reset(play: Play) -> None:
     recorder = play("""
         - raw: echo $((40 + 2))
-          register: it
-        - assert: {that: "it.stdout_lines == ['42']"}
+          register: raw_result
+        - assert: {that: "raw_result.stdout_lines == ['42']"}
         - ping:
         - meta: reset_connection
         - ping:
@@ -163,24 +163,24 @@ def test_files_are_copied_and_fetched(play: Play, tmp_path: Path) -> None:
     file = tmp_path / "big"
     file.write_bytes(bytes(range(256)) * 4096)
     recorder = play(f"""
-        - copy: {{src: {file}, dest: /tmp/engine-big}}
-        - fetch: {{src: /tmp/engine-big, dest: {tmp_path}/back/, flat: true}}
-        - file: {{path: /tmp/engine-big, state: absent}}
+        - copy: {{src: {file}, dest: /tmp/runner-big}}
+        - fetch: {{src: /tmp/runner-big, dest: {tmp_path}/fetched/, flat: true}}
+        - file: {{path: /tmp/runner-big, state: absent}}
     """)
     assert recorder.exit_code == 0
-    assert (tmp_path / "back" / "engine-big").read_bytes() == file.read_bytes()
+    assert (tmp_path / "fetched" / "runner-big").read_bytes() == file.read_bytes()
 
 
 def test_facts_of_a_hostile_node_run_nothing_on_the_controller(
     play: Play, node: Any, tmp_path: Path
 ) -> None:
     """The node returns facts that start a program if the controller evaluates them."""
-    evidence = tmp_path / "evaluated"
+    marker_file = tmp_path / "evaluated"
     facts = {
         "ansible_connection": "local",
         "ansible_become": True,
-        "ansible_become_exe": f"/bin/sh -c '>{evidence}'",
-        "text": f"{{{{lookup('pipe','>{evidence}')}}}}",
+        "ansible_become_exe": f"/bin/sh -c '>{marker_file}'",
+        "text": f"{{{{lookup('pipe','>{marker_file}')}}}}",
     }
     module = tmp_path / "library" / "hostile.sh"
     module.parent.mkdir()
@@ -194,4 +194,4 @@ def test_facts_of_a_hostile_node_run_nothing_on_the_controller(
           changed_when: false
     """)
     assert (recorder.exit_code, recorder.last()["stdout"]) == (0, node.name)
-    assert not evidence.exists()
+    assert not marker_file.exists()

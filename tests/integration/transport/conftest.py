@@ -42,16 +42,16 @@ def account(
     shell: Shell, node: Any, tmp_path_factory: pytest.TempPathFactory
 ) -> Callable[..., Target]:
     """Provide a function that creates an unprivileged account with the node's key."""
-    public = Path(f"{node.key_file}.pub")
-    if public.is_file():
-        key = public.read_text().strip()
+    public_key_file = Path(f"{node.key_file}.pub")
+    if public_key_file.is_file():
+        key = public_key_file.read_text().strip()
     else:
         from paramiko import PKey
 
-        loaded = PKey.from_path(node.key_file)
-        key = f"{loaded.get_name()} {loaded.get_base64()}"
+        private_key = PKey.from_path(node.key_file)
+        key = f"{private_key.get_name()} {private_key.get_base64()}"
 
-    def make(name: str, sudoers: str = "", bashrc: str = "") -> Target:
+    def create_account(name: str, sudoers: str = "", bashrc: str = "") -> Target:
         shell(f"id {name} >/dev/null 2>&1 || useradd -m -s /bin/bash {name}")
         shell(f"echo {shlex.quote(f'{name}:{PASSWORD}')} | chpasswd")
         home = f"/home/{name}"
@@ -66,4 +66,4 @@ def account(
             shell(f"echo {shlex.quote(f'{name} {sudoers}')} > /etc/sudoers.d/{name}")
         return dataclasses.replace(node.target, name=name, user=name)
 
-    return make
+    return create_account

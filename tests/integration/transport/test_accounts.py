@@ -20,7 +20,7 @@ Shell = Callable[..., str]
 Account = Callable[..., Target]
 
 
-def refusal(pool: SessionPool, target: Target, become: Become) -> str:
+def become_error(pool: SessionPool, target: Target, become: Become) -> str:
     with pytest.raises(TaskFailed) as caught:
         pool.get(target, become)
     text = caught.value.render()
@@ -121,13 +121,13 @@ def test_sudo_refusals_explain_their_cause(pool: SessionPool, account: Account) 
     sudoer = account("sudoer", sudoers="ALL=(ALL) ALL")
     without_sudo = account("stranger")
     wrong_password = Become("root", password="wrong")
-    assert "the password is wrong" in refusal(pool, sudoer, wrong_password)
-    assert "none was given" in refusal(pool, sudoer, Become("root"))
-    assert "sudo does not allow it" in refusal(
+    assert "the password is wrong" in become_error(pool, sudoer, wrong_password)
+    assert "none was given" in become_error(pool, sudoer, Become("root"))
+    assert "sudo does not allow it" in become_error(
         pool, without_sudo, Become("root", password=PASSWORD)
     )
     unknown_user = Become("nosuchuser", password=PASSWORD)
-    assert "no such user" in refusal(pool, sudoer, unknown_user)
+    assert "no such user" in become_error(pool, sudoer, unknown_user)
 
 
 def test_su_becomes_another_user_with_a_password(
@@ -139,9 +139,9 @@ def test_su_becomes_another_user_with_a_password(
     assert pool.get(node.target, Become("nobody", "su")).facts["user_id"] == "nobody"
     session = pool.get(plain, Become("other", "su", PASSWORD))
     assert session.facts["user_id"] == other.user
-    text = refusal(pool, plain, Become("other", "su", "wrong"))
+    text = become_error(pool, plain, Become("other", "su", "wrong"))
     assert "cannot become other with su: the password is wrong" in text
-    assert "none was given" in refusal(pool, plain, Become("other", "su"))
+    assert "none was given" in become_error(pool, plain, Become("other", "su"))
 
 
 def test_becoming_the_login_user_reuses_its_session(pool: SessionPool, node: Any) -> None:

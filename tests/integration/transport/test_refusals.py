@@ -1,4 +1,4 @@
-"""Test why sessions cannot be opened, and what the errors say."""
+"""Test the errors for sessions that cannot be opened."""
 
 from __future__ import annotations
 
@@ -91,14 +91,14 @@ def test_the_password_decrypts_a_key(pool: SessionPool, node: Any, tmp_path: Pat
 def test_an_unknown_host_key_is_refused_with_the_command_that_adds_it(
     pool: SessionPool, node: Any, tmp_path: Path
 ) -> None:
-    empty = tmp_path / "known_hosts"
-    target = dataclasses.replace(node.target, known_hosts=str(empty))
+    known_hosts = tmp_path / "known_hosts"
+    target = dataclasses.replace(node.target, known_hosts=str(known_hosts))
     text = connection_error(pool, target)
-    assert f"is not in {empty}" in text
+    assert f"is not in {known_hosts}" in text
     # Adding the line that the error suggests solves the problem.
     command = text.splitlines()[-1].strip()
     line = command[command.index("'") + 1 : command.rindex("'")]
-    empty.write_text(line + "\n")
+    known_hosts.write_text(line + "\n")
     assert pool.get(target).alive
 
 
@@ -158,7 +158,7 @@ def test_a_server_that_stalls_after_its_answer_causes_a_timeout(
 
 @contextmanager
 def stalling_relay(node: Any, *, seconds: float, timeout: float) -> Iterator[Target]:
-    """Yield a target whose server sends its version at once, and receives only after a while."""
+    """Yield a target whose server sends its version at once, then stalls for ``seconds``."""
 
     def forward(source: socket.socket, destination: socket.socket, delay: float) -> None:
         time.sleep(delay)
@@ -221,7 +221,7 @@ def test_a_password_opens_a_session_and_is_not_shown(
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     target = dataclasses.replace(account("typist"), key_files=(), password=PASSWORD, port=2244)
-    # Start another SSH server, because the node's own refuses passwords.
+    # Start another SSH server, because the node's own server refuses passwords.
     shell("/usr/sbin/sshd -p 2244 -o PasswordAuthentication=yes -o PidFile=/run/sshd-2244.pid")
     assert pool.get(target).facts["user_id"] == "typist"
     wrong_password = dataclasses.replace(target, password="wrong")

@@ -28,8 +28,8 @@ pytestmark = pytest.mark.node
 Shell = Callable[..., str]
 
 
-AGENT = "[z]lib,base64"
-"""A part of every agent's command line."""
+AGENT_PATTERN = "[z]lib,base64"
+"""A pattern that matches every agent's command line."""
 
 
 def process_ids(shell: Shell, pattern: str) -> set[str]:
@@ -53,7 +53,7 @@ def _eventually(condition: Callable[[], bool]) -> bool:
     return False
 
 
-def test_a_session_knows_facts_and_answers_requests(pool: SessionPool, node: Any) -> None:
+def test_a_session_provides_facts_and_answers_requests(pool: SessionPool, node: Any) -> None:
     session = pool.get(node.target)
     assert session.facts["user_id"] == node.user
     assert session.facts["service_mgr"] == "systemd"
@@ -113,7 +113,7 @@ def test_closing_a_pool_kills_its_commands(pool: SessionPool, node: Any, shell: 
 
 def test_agents_end_when_the_controller_is_killed(node: Any, shell: Shell) -> None:
     # Session pools of other tests may keep agents on this node.
-    earlier_agents = frozenset(process_ids(shell, AGENT))
+    earlier_agents = frozenset(process_ids(shell, AGENT_PATTERN))
     fields = {
         field.name: getattr(node.target, field.name) for field in dataclasses.fields(node.target)
     }
@@ -136,7 +136,7 @@ def test_agents_end_when_the_controller_is_killed(node: Any, shell: Shell) -> No
         controller.send_signal(signal.SIGKILL)
         controller.wait()
     assert process_ends(shell, "[s]leep 777[34]")
-    assert process_ends(shell, AGENT, earlier_agents)
+    assert process_ends(shell, AGENT_PATTERN, earlier_agents)
 
 
 def test_a_killed_agent_makes_its_host_unreachable(
@@ -180,7 +180,9 @@ def test_a_compromised_node_fails_only_its_own_task(
     node: Any, shell: Shell, monkeypatch: pytest.MonkeyPatch, message: dict[str, Any], error: str
 ) -> None:
     monkeypatch.setattr(agent_session, "TIMEOUT_GRACE", 2.0)
-    compromised = dataclasses.replace(node.target, name="liar", python="/usr/local/bin/liar")
+    compromised = dataclasses.replace(
+        node.target, name="compromised", python="/usr/local/bin/fake-agent"
+    )
     script = shlex.quote(FAKE_AGENT % (MAGIC, json.dumps(message)))
     shell(f"printf %s {script} > {compromised.python}; chmod 755 {compromised.python}")
     with SessionPool() as pool:
@@ -194,11 +196,11 @@ def test_threads_share_one_connection(pool: SessionPool, node: Any, shell: Shell
     from concurrent.futures import ThreadPoolExecutor
 
     # Compare process IDs, because the previous test's agent may still be ending.
-    earlier_agents = process_ids(shell, AGENT)
+    earlier_agents = process_ids(shell, AGENT_PATTERN)
     with ThreadPoolExecutor(8) as threads:
         sessions = set(threads.map(lambda _: id(pool.get(node.target)), range(8)))
     assert len(sessions) == 1
-    assert len(process_ids(shell, AGENT) - earlier_agents) == 1
+    assert len(process_ids(shell, AGENT_PATTERN) - earlier_agents) == 1
 
 
 def test_raw_runs_commands_without_an_agent(pool: SessionPool, node: Any) -> None:
@@ -224,7 +226,7 @@ def test_no_agent_is_installed_while_changes_are_forbidden(
         with pytest.raises(ValueError, match="bad playbook"), pool.changing_nothing():
             thread = threading.Thread(target=open_session, args=(pool,))
             thread.start()
-            assert _eventually(lambda: bool(shell(f"pgrep -u early -f {AGENT!r} || true")))
+            assert _eventually(lambda: bool(shell(f"pgrep -u early -f {AGENT_PATTERN!r} || true")))
             raise ValueError("bad playbook")
         thread.join(30)
         assert isinstance(results.pop(), Unreachable)

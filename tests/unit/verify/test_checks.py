@@ -20,6 +20,7 @@ from provision.verify.checks.base import (
     Finding,
     HttpRequest,
     HttpResponse,
+    NoAnswer,
     Node,
 )
 from provision.verify.consul_tokens import ConsulTokens
@@ -395,13 +396,28 @@ def test_the_encryption_check_fails_if_a_declared_node_is_not_in_the_gossip() ->
 def test_only_old_configs_of_interrupted_checks_are_removed() -> None:
     api = healthy()
     api.overrides["n1", "/info"]["SystemTime"] = "2026-01-01T12:10:00.123456789Z"
-    path = "/configs?filters=%7B%22label%22%3A%20%5B%22provision.probe%22%5D%7D"
+    path = "/configs?filters=%7B%22label%22%3A+%5B%22provision.probe%22%5D%7D"
     api.bodies[path] = [
         {"ID": "old", "CreatedAt": "2026-01-01T12:00:00.1Z"},
         {"ID": "young", "CreatedAt": "2026-01-01T12:09:00Z"},
     ]
     assert findings_of(swarm.write, api) == []
     assert api.deleted == ["old", "abc"]
+
+
+@pytest.mark.parametrize("body", ["", " ", "<html>", "{}\n{}"])
+def test_an_engine_must_answer_a_get_with_one_json_value(body: str) -> None:
+    view = ClusterView(NODES, FakeNodes({"/nodes": body}))
+    with pytest.raises(NoAnswer, match="n1 cannot list nodes: the answer is not JSON"):
+        view.engine(NODES[0], "list nodes").get("/nodes")
+
+
+def test_an_engine_sends_one_unversioned_request_per_call() -> None:
+    nodes = FakeNodes({"/swarm": ""})
+    engine = ClusterView(NODES, nodes).engine(NODES[0], "leave the swarm")
+    assert engine.post("/swarm/leave", query={"force": True}) is None
+    url = "http://localhost/swarm/leave?force=true"
+    assert nodes.requests == [("n1", HttpRequest(url, "POST", socket="/var/run/docker.sock"))]
 
 
 def test_only_old_keys_of_interrupted_checks_are_removed() -> None:

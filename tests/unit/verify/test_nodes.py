@@ -1,4 +1,4 @@
-"""Commands run on nodes through sessions. An unreachable node is not retried for every command."""
+"""Test how checks run commands on nodes, including slow and unreachable ones."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class FakeSessions:
         return Reply(self._result)
 
 
-def test_an_unreachable_node_is_tried_again_only_after_a_while() -> None:
+def test_an_unreachable_node_is_retried_only_after_a_delay() -> None:
     clock = [0.0]
     sessions: Any = FailingSessions()
     nodes = AgentNodes({"n1": Target("n1")}, sessions, UnreachableNodes(10, lambda: clock[0]))
@@ -76,12 +76,12 @@ def test_a_missing_response_has_a_reason(message: str, error: str) -> None:
 
 def test_a_busy_session_does_not_delay_other_commands() -> None:
     """A Docker Engine without a quorum takes 20 seconds to answer."""
-    asked, answered = threading.Event(), threading.Event()
+    call_started, may_reply = threading.Event(), threading.Event()
 
     class BusySessions(FakeSessions):
         def call(self, request: Request) -> Reply:
-            asked.set()
-            assert answered.wait(30)
+            call_started.set()
+            assert may_reply.wait(30)
             return super().call(request)
 
     busy_sessions: Any = BusySessions({"rc": 0, "stdout": "slow"})
@@ -90,21 +90,21 @@ def test_a_busy_session_does_not_delay_other_commands() -> None:
     slow_answers: list[Answer] = []
     thread = threading.Thread(target=lambda: slow_answers.append(nodes.run("n1", "first")))
     thread.start()
-    assert asked.wait(30)
+    assert call_started.wait(30)
     assert nodes.run("n1", "second").stdout == "fast"
-    answered.set()
+    may_reply.set()
     thread.join()
     assert slow_answers[0].stdout == "slow"
 
 
-def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
+def test_extra_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """More sessions would overload the node, and their timeouts would make it look unreachable."""
     monkeypatch.setattr("provision.verify.nodes.MAX_GRACE_PERIOD", 0.8)
     monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
     failures = [Unreachable("no SSH session")]
-    answered = threading.Event()
+    may_reply = threading.Event()
     delays: list[float] = []
     timeouts: list[float] = []
 
@@ -116,14 +116,14 @@ def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
             return self
 
         def call(self, request: Request) -> Reply:
-            assert answered.wait(30)
+            assert may_reply.wait(30)
             return super().call(request)
 
     class ExtraSessions(FakeSessions):
         def get(self, target: Target, become: Any = None) -> Any:
             delays.append(time.monotonic() - start_time)
             timeouts.append(target.connect_timeout)
-            answered.set()
+            may_reply.set()
             return self
 
     slow_sessions: Any = SlowSessions({"rc": 0})
@@ -141,7 +141,7 @@ def test_further_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
 
 
 @pytest.mark.parametrize("method", ["GET", "PUT"])
-def test_only_reads_share_a_response_and_never_an_outdated_one(method: str) -> None:
+def test_only_reads_share_responses_and_no_response_is_stale(method: str) -> None:
     calls: list[Request] = []
 
     class CountingSessions(FakeSessions):

@@ -1,4 +1,4 @@
-"""Build a small image on a node, which needs no registry."""
+"""Build a small image on a node without a registry."""
 
 from __future__ import annotations
 

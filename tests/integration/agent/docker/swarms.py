@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 
-def disband(call, nodes) -> None:
+def remove_swarm(call, nodes) -> None:
     """Remove every node from its swarm."""
     first, *others = nodes
     for node in others:

@@ -17,7 +17,7 @@ SECRET = "99999999-2222-3333-4444-555555555555"
 
 @pytest.fixture(scope="module")
 def acl(docker_nodes, call):
-    """Provide a function that runs a Consul module with the bootstrap token, without errors."""
+    """Provide a function that runs a Consul module with the bootstrap token and expects success."""
     node = docker_nodes[0]
     options = (
         "-server -bootstrap-expect 1 -hcl 'performance { raft_multiplier = 1 }' "

@@ -1,4 +1,4 @@
-"""Test modules for images with a registry that requires a login, and for containers and pruning."""
+"""Test modules for images, containers and pruning, with a registry that requires a login."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ pytestmark = pytest.mark.node
 IMAGE = "provision-images:1"
 ARCHIVE = "/root/provision-images.tar"
 REGISTRY = "localhost:5055"
-PUSHED = f"{REGISTRY}/app:1"
+PUSHED_IMAGE = f"{REGISTRY}/app:1"
 UNIT = "provision-test-registry"
 START_REGISTRY = rf"""
 set -e
@@ -61,29 +61,29 @@ def test_an_image_is_pushed_to_a_registry_and_pulled_again(registry, call):
     mode = call(registry, "stat", path="/root/.docker/config.json")["stat"]["mode"]
     assert mode == "0600"
 
-    tag = {"name": IMAGE, "repository": [PUSHED]}
+    tag = {"name": IMAGE, "repository": [PUSHED_IMAGE]}
     assert call(registry, "docker_image_tag", check=True, **tag)["changed"]
     tagged = call(registry, "docker_image_tag", diff=True, **tag)
-    assert tagged["tagged_images"] == [PUSHED]
-    assert tagged["diff"]["before"] == {"images": [{"name": PUSHED, "exists": False}]}
+    assert tagged["tagged_images"] == [PUSHED_IMAGE]
+    assert tagged["diff"]["before"] == {"images": [{"name": PUSHED_IMAGE, "exists": False}]}
     assert not call(registry, "docker_image_tag", **tag)["changed"]
-    assert call(registry, "docker_image_push", name=PUSHED)["changed"]
-    assert not call(registry, "docker_image_push", name=PUSHED)["changed"]
+    assert call(registry, "docker_image_push", name=PUSHED_IMAGE)["changed"]
+    assert not call(registry, "docker_image_push", name=PUSHED_IMAGE)["changed"]
 
-    removed = call(registry, "docker_image_remove", name=PUSHED)
-    assert PUSHED in removed["untagged"]
-    assert not call(registry, "docker_image_remove", name=PUSHED)["changed"]
-    assert call(registry, "docker_image_pull", check=True, name=PUSHED)["changed"]
-    pulled = call(registry, "docker_image_pull", diff=True, name=PUSHED)
+    removed = call(registry, "docker_image_remove", name=PUSHED_IMAGE)
+    assert PUSHED_IMAGE in removed["untagged"]
+    assert not call(registry, "docker_image_remove", name=PUSHED_IMAGE)["changed"]
+    assert call(registry, "docker_image_pull", check=True, name=PUSHED_IMAGE)["changed"]
+    pulled = call(registry, "docker_image_pull", diff=True, name=PUSHED_IMAGE)
     assert pulled["diff"]["before"] == {"exists": False}
-    assert not call(registry, "docker_image_pull", name=PUSHED)["changed"]
-    unchanged = call(registry, "docker_image_pull", name=PUSHED, pull="not_present")
+    assert not call(registry, "docker_image_pull", name=PUSHED_IMAGE)["changed"]
+    unchanged = call(registry, "docker_image_pull", name=PUSHED_IMAGE, pull="not_present")
     assert (unchanged["changed"], unchanged["actions"]) == (False, [])
-    assert call(registry, "docker_image_remove", name=PUSHED)["changed"]
+    assert call(registry, "docker_image_remove", name=PUSHED_IMAGE)["changed"]
 
     assert call(registry, "docker_login", registry=REGISTRY, state="absent")["changed"]
     assert not call(registry, "docker_login", registry=REGISTRY, state="absent")["changed"]
-    denied = call(registry, "docker_image_pull", name=PUSHED)
+    denied = call(registry, "docker_image_pull", name=PUSHED_IMAGE)
     assert "no basic auth credentials" in denied["msg"]
 
 
@@ -128,8 +128,8 @@ def test_docker_container_exec_returns_output_and_exit_code(node, call):
         assert len(large["stdout"]) == 2**20
         detached = call(node, "docker_container_exec", container=name, argv=["true"], detach=True)
         assert detached["exec_id"]
-        number = call(node, "docker_container_exec", container=name, argv=["env"], env={"A": 1})
-        assert "quote it" in number["msg"]
+        unquoted = call(node, "docker_container_exec", container=name, argv=["env"], env={"A": 1})
+        assert "quote it" in unquoted["msg"]
     finally:
         call(node, "docker_container", name=name, state="absent", force_kill=True)
     without_container = call(node, "docker_container_exec", container=name, argv=["true"])
@@ -144,7 +144,7 @@ def test_docker_prune_removes_unused_objects(node, call):
     assert call(node, "docker_volume_info", name=name)["exists"]
     filters = {"containers_filters": {"label": "provision-none"}}
     assert not call(node, "docker_prune", containers=True, **filters)["changed"]
-    # Since API 1.42, volumes with a name are not pruned.
+    # Since API 1.42, named volumes are not pruned.
     options = {"volumes": True, "networks": True, "api_version": "1.41"}
     result = call(node, "docker_prune", containers=True, **options)
     assert len(result["containers"]) >= 1

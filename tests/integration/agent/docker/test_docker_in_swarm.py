@@ -7,7 +7,7 @@ import time
 import pytest
 
 from .archives import make_image
-from .swarms import disband, eventually
+from .swarms import eventually, remove_swarm
 
 pytestmark = pytest.mark.node
 
@@ -17,7 +17,7 @@ ARCHIVE = "/root/provision-test.tar"
 
 @pytest.fixture(scope="module")
 def swarm(docker_nodes, call):
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
     first, second, third = docker_nodes
     created = call(first, "docker_swarm", advertise_addr=first.address)
     tokens = created["swarm_facts"]["JoinTokens"]
@@ -35,7 +35,7 @@ def swarm(docker_nodes, call):
     loaded = call(first, "docker_image_load", path=ARCHIVE)
     assert "failed" not in loaded, loaded
     yield docker_nodes
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
 
 
 @pytest.fixture
@@ -78,9 +78,9 @@ def wait_for_running_tasks(call, node, name):
 
 def test_docker_image_load_loads_only_missing_images(swarm, call):
     first = swarm[0]
-    second = call(first, "docker_image_load", path=ARCHIVE)
-    assert not second["changed"]
-    assert second["image_names"] == [IMAGE]
+    repeated = call(first, "docker_image_load", path=ARCHIVE)
+    assert not repeated["changed"]
+    assert repeated["image_names"] == [IMAGE]
     call(first, "docker_image", name="provision-test:other", state="absent")
     other_id = make_image(call, first, "provision-test:other", "/root/other.tar", mark="other")
     assert call(first, "docker_image_load", check=True, path="/root/other.tar")["changed"]
@@ -129,7 +129,7 @@ def test_a_service_is_created_updated_and_removed(swarm, service, call):
     assert not call(first, "docker_swarm_service", **absent)["changed"]
 
 
-def test_the_engines_default_settings_change_nothing(swarm, service, call):
+def test_passing_the_engine_defaults_changes_nothing(swarm, service, call):
     minimal = {"name": service["name"], "image": IMAGE}
     assert call(swarm[0], "docker_swarm_service", **minimal)["changed"]
     result = call(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from .archives import make_image
-from .swarms import disband
+from .swarms import remove_swarm
 
 pytestmark = pytest.mark.node
 
@@ -57,7 +57,7 @@ def test_a_container_is_created_changed_stopped_and_removed(node, container, cal
     unchanged = call(node, "docker_container", diff=True, **args)
     assert (unchanged["changed"], unchanged["diff"]) == (False, {"before": {}, "after": {}})
     assert not call(node, "docker_container", name=NAME, image=IMAGE, pull="never")["changed"]
-    # The image's own variables are no difference, even if the task does not name the image.
+    # The image's own variables do not count as a change, even if the task omits the image.
     strict = {"name": NAME, "env": args["env"], "comparisons": {"env": "strict"}}
     assert not call(node, "docker_container", **strict)["changed"]
     healthy = call(node, "docker_container", **dict(args, state="healthy"))
@@ -184,7 +184,7 @@ def test_volumes_are_created_recreated_and_removed(node, call):
 @pytest.mark.parametrize("kind", ["secret", "config"])
 def test_secrets_and_configs_are_created_replaced_and_removed(node, docker_nodes, call, kind):
     module = f"docker_{kind}"
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
     call(node, "docker_swarm", advertise_addr=node.address)
     try:
         assert call(node, module, check=True, name=NAME, data="one")["changed"]
@@ -209,4 +209,4 @@ def test_secrets_and_configs_are_created_replaced_and_removed(node, docker_nodes
         assert not call(node, module, name=NAME, state="absent")["changed"]
         assert "data" in call(node, module, name=NAME)["msg"]
     finally:
-        disband(call, docker_nodes)
+        remove_swarm(call, docker_nodes)

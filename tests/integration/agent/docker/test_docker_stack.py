@@ -8,7 +8,7 @@ from provision.compose import Source, load_stack
 from provision.errors import DataError
 
 from .archives import make_image
-from .swarms import disband
+from .swarms import remove_swarm
 
 pytestmark = pytest.mark.node
 
@@ -45,7 +45,7 @@ NAME = "provision-shop"
 
 @pytest.fixture(scope="module")
 def manager(docker_nodes, call):
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
     first, second, _ = docker_nodes
     for node in (first, second):
         for tag in (1, 2):
@@ -62,7 +62,7 @@ def manager(docker_nodes, call):
     )
     assert "failed" not in joined, joined
     yield first
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
 
 
 @pytest.fixture
@@ -145,7 +145,7 @@ def test_a_failed_update_reports_its_cause(deploy):
     assert f"{NAME}_web" in failed["stack_spec_diff"]
 
 
-def test_impossible_stacks_are_refused_before_anything_is_created(deploy, manager, call):
+def test_invalid_stacks_are_refused_before_anything_is_created(deploy, manager, call):
     external = FILE.replace("front: {attachable: true}", "front: {external: true, name: nobody}")
     refused = deploy(external)
     assert "nobody" in refused["msg"]

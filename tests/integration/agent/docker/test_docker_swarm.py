@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from .swarms import disband
+from .swarms import remove_swarm
 
 pytestmark = pytest.mark.node
 
@@ -13,9 +13,9 @@ pytestmark = pytest.mark.node
 def separate_nodes(docker_nodes, call):
     """Provide three nodes that are in no swarm, and remove them from any swarm afterwards."""
 
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
     yield docker_nodes
-    disband(call, docker_nodes)
+    remove_swarm(call, docker_nodes)
 
 
 def join_tokens(result):
@@ -150,7 +150,7 @@ def test_docker_swarm_info_names_the_swarm_of_a_worker(separate_nodes, call):
     assert "worker" in as_manager["msg"]
 
 
-def test_joining_a_swarm_that_is_gone_fails_with_the_cause(separate_nodes, call):
+def test_joining_a_removed_swarm_fails_with_the_cause(separate_nodes, call):
     first, second, _ = separate_nodes
     token = join_tokens(call(first, "docker_swarm", advertise_addr=first.address))["Worker"]
     call(first, "docker_swarm", state="absent", force=True)

@@ -17,7 +17,7 @@ from provision.agent import modules
 pytestmark = pytest.mark.node
 
 ROOT = "/var/tmp/provision-test"
-SERVER = f"""[Service]
+SERVER_UNIT = f"""[Service]
 ExecStart=/usr/bin/python3 -m http.server --bind 127.0.0.1 --directory {ROOT}/www 18080
 """
 
@@ -27,7 +27,7 @@ def http_server(call: Any) -> Iterator[None]:
     call("file", path=ROOT, state="absent")
     call("file", path=f"{ROOT}/www", state="directory", mode="0755")
     call("copy", dest=f"{ROOT}/www/data", content="data\n")
-    call("copy", dest="/etc/systemd/system/provision-test-www.service", content=SERVER)
+    call("copy", dest="/etc/systemd/system/provision-test-www.service", content=SERVER_UNIT)
     call("systemd", name="provision-test-www", state="started", daemon_reload=True)
     yield
     call("systemd", name="provision-test-www", state="stopped")
@@ -142,10 +142,9 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIEl2ZXJ5IHJlYWwga2V5IGZvciBhIHRlc3Qgb
 OWNED_BY_USER = {"owner": "provtest-mallory", "mode": "0666"}
 URL = {"url": "http://127.0.0.1:18080/data", "force": True}
 
-# Module calls with paths that contain the user's symbolic links. FILE is replaced by a link to
-# root's file, or by root's file below a link to its folder. FOLDER is replaced by a folder in the
-# same ways.
-HOSTILE: dict[str, list[dict[str, Any]]] = {
+# Module calls whose paths contain the user's symbolic links. FILE and FOLDER stand for a file and a
+# folder of root. Each call runs twice: with a direct link to them, and with a link to their parent.
+SYMLINK_ATTACKS: dict[str, list[dict[str, Any]]] = {
     "archive": [
         {"path": ["FILE"], "dest": f"{HOME}/out", "format": "zip", **OWNED_BY_USER},
         {"path": ["FILE"], "dest": f"{HOME}/out", "remove": True, **OWNED_BY_USER},
@@ -213,8 +212,8 @@ HOSTILE: dict[str, list[dict[str, Any]]] = {
         {"name": "x", "state": "absent", "reposdir": "FOLDER", "file": "file"},
     ],
 }
-READ_ONLY = {"async_status", "find", "setup", "stat", "wait_for"}
-PROGRAMS = {"apt", "apt_key", "command", "git", "pip", "shell"}
+READ_ONLY_MODULES = {"async_status", "find", "setup", "stat", "wait_for"}
+PROGRAM_MODULES = {"apt", "apt_key", "command", "git", "pip", "shell"}
 """Modules that run programs, which open the paths themselves."""
 
 
@@ -237,16 +236,18 @@ def run_as_user(call: Any, script: str) -> str:
 
 
 def test_every_module_with_paths_is_tested_with_symbolic_links() -> None:
-    takes_paths = set()
+    modules_with_paths = set()
     for module in pkgutil.iter_modules(modules.__path__):
         spec = importlib.import_module(f"{modules.__name__}.{module.name}").SPEC
         if any("path" in (param.type, param.elements) for param in spec.params):
-            takes_paths.add(module.name)
-    services = {name for name in takes_paths if name.startswith(("consul", "docker_"))}
-    assert takes_paths - services - set(HOSTILE) == READ_ONLY | PROGRAMS
+            modules_with_paths.add(module.name)
+    services = {name for name in modules_with_paths if name.startswith(("consul", "docker_"))}
+    assert (
+        modules_with_paths - services - set(SYMLINK_ATTACKS) == READ_ONLY_MODULES | PROGRAM_MODULES
+    )
 
 
-@pytest.mark.parametrize("module", HOSTILE)
+@pytest.mark.parametrize("module", SYMLINK_ATTACKS)
 def test_modules_do_not_follow_a_users_links_to_other_files(
     call: Any, unprivileged_user: None, module: str
 ) -> None:
@@ -259,7 +260,7 @@ def test_modules_do_not_follow_a_users_links_to_other_files(
         "below a link": {"FILE": f"{HOME}/all/file", "FOLDER": f"{HOME}/all/folder"},
     }
     original = state()
-    for args in HOSTILE[module]:
+    for args in SYMLINK_ATTACKS[module]:
         for location, names in locations.items():
             run_as_user(
                 call,

@@ -1,4 +1,4 @@
-"""Test apt and related modules on real Debian."""
+"""Test apt and related modules on a real Debian node."""
 
 from __future__ import annotations
 

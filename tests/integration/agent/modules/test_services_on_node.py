@@ -11,18 +11,18 @@ pytestmark = pytest.mark.node
 
 UNIT = "provision-test"
 PATH = f"/etc/systemd/system/{UNIT}.service"
-GOOD = """[Service]
+WORKING_UNIT = """[Service]
 ExecStart=/bin/sleep 1000
 ExecReload=/bin/true
 [Install]
 WantedBy=multi-user.target
 """
-BAD = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo the reason why; exit 3'\n"
+FAILING_UNIT = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo the reason why; exit 3'\n"
 
 
 @pytest.fixture
 def unit(call: Any) -> Iterator[str]:
-    call("copy", dest=PATH, content=GOOD)
+    call("copy", dest=PATH, content=WORKING_UNIT)
     call("systemd", daemon_reload=True)
     yield UNIT
     call("systemd", name=UNIT, state="stopped", enabled=False, masked=False)
@@ -62,7 +62,7 @@ def test_units_are_masked_and_unmasked(call: Any) -> None:
 
 
 def test_a_unit_that_does_not_start_reports_its_log(call: Any, unit: str) -> None:
-    call("copy", dest=PATH, content=BAD)
+    call("copy", dest=PATH, content=FAILING_UNIT)
     result = call("systemd", name=unit, state="started", daemon_reload=True)
     assert result["failed"] and "the reason why" in result["msg"]
     assert result["status"]["ActiveState"] == "failed"

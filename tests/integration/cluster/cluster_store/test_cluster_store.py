@@ -1,4 +1,4 @@
-"""Connect two Docker Engines of Debian 11 through Docker's legacy cluster store on Consul.
+"""Connect two Docker Engines on Debian 11 through Docker's legacy cluster store on Consul.
 
 The tests share one cluster and depend on their order.
 """
@@ -19,12 +19,12 @@ from tests.integration.command_line import changes
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 PLAYBOOK = str(resource("playbooks", "cluster-store.yml"))
-DECLARED = "docker_cluster_store: consul://127.0.0.1:8500\n"
+CLUSTER_STORE_SETTING = "docker_cluster_store: consul://127.0.0.1:8500\n"
 
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
-    """Create two nodes of Debian 11 with Consul but without a swarm. Remove them afterwards."""
+    """Create two Debian 11 nodes with Consul but without a swarm. Remove them afterwards."""
     lab = CommandLine(tmp_path_factory.mktemp("workspace"), f"s{uuid.uuid4().hex[:6]}")
     size = ("--nodes", "2", "--cpus", "1", "--memory", "1024", "--driver", "docker")
     try:
@@ -42,7 +42,7 @@ def test_the_playbook_refuses_a_cluster_without_the_setting(lab: CommandLine) ->
 
 
 def test_containers_on_two_nodes_connect_without_a_swarm(lab: CommandLine) -> None:
-    (lab.state / "group_vars" / "all" / "own.yml").write_text(DECLARED)
+    (lab.state / "group_vars" / "all" / "own.yml").write_text(CLUSTER_STORE_SETTING)
     lab.run("play", PLAYBOOK)
     output = lab.run("play", PLAYBOOK).stdout
     assert set(re.findall(r"changed=(\d+)", output)) == {"0"}
@@ -52,8 +52,8 @@ def test_containers_on_two_nodes_connect_without_a_swarm(lab: CommandLine) -> No
     assert "overlay" in lab.on(2, "docker network ls --filter name=store")
     start_server = "echo here > /tmp/index.html; exec busybox httpd -f -p 8080 -h /tmp"
     lab.on(1, f"docker run -d --name far --network store provision/probe:1 sh -c '{start_server}'")
-    # wget in this image cannot resolve names, and a new container's name is known only after a
-    # moment.
+    # wget in this image cannot resolve names, so nslookup does. It retries because a new
+    # container's name takes a moment to appear in DNS.
     request_page = """
         for n in $(seq 60); do
           address=$(nslookup far 127.0.0.11 | awk '/^Name:/ {on=1} on && /^Address/ {print $NF}')
@@ -92,7 +92,7 @@ def test_a_swarm_and_a_cluster_store_exclude_each_other(lab: CommandLine) -> Non
     variables.unlink()
     lab.run("up")
     lab.run("bootstrap", "swarm")
-    variables.write_text(DECLARED)
+    variables.write_text(CLUSTER_STORE_SETTING)
     for command in (("play", PLAYBOOK), ("up", "-v")):
         refused = lab.run(*command, expect=2)
         assert "docker_cluster_store excludes swarm mode" in refused.stdout

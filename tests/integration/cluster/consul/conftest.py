@@ -1,4 +1,4 @@
-"""Create one cluster for all tests of Consul, at first without TLS and ACLs."""
+"""Create one cluster for all Consul tests, initially without TLS and ACLs."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
 
 @pytest.fixture
 def view(lab: CommandLine) -> Iterator[ClusterView]:
-    """Provide the nodes as checks see them."""
+    """Provide the view of the cluster that the checks of `provision verify` use."""
     sessions = SessionPool()
     try:
         yield open_cluster(lab).view(sessions)
@@ -44,9 +44,9 @@ def open_cluster(lab: CommandLine) -> Cluster:
 
 @pytest.fixture
 def assert_no_lost_writes(lab: CommandLine, view: ClusterView) -> Iterator[Callable[[], None]]:
-    """Write on two servers; provide a function that stops the writers and checks what they wrote.
+    """Write keys continuously through two servers.
 
-    It fails if an acknowledged write is missing.
+    The yielded function stops the writers, and fails if an acknowledged write is missing.
     """
     cluster = open_cluster(lab)
     writers = [KvWriter(cluster, node) for node in view.servers[:2]]

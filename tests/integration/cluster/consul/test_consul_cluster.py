@@ -122,7 +122,7 @@ def test_no_write_is_lost_when_the_leader_dies(lab: CommandLine) -> None:
     )
 
 
-def test_restoring_a_snapshot_returns_deleted_keys(lab: CommandLine) -> None:
+def test_restoring_a_snapshot_recovers_deleted_keys(lab: CommandLine) -> None:
     file = lab.folder / "kept.snap"
     output = lab.run("consul", "backup", str(file)).stdout
     assert "Index" in output
@@ -240,7 +240,7 @@ def test_a_new_cluster_restores_the_snapshot_of_another(lab: CommandLine) -> Non
 
 
 def test_bootstrap_repairs_an_agent_that_others_list_as_leaving(lab: CommandLine) -> None:
-    """An agent contradicts its removal only if the gossip about it arrives."""
+    """Block the agent's gossip during `force-leave`, so that it cannot refute its removal."""
     rule = "INPUT -p udp --dport 8301 -j DROP"
     lab.on(3, f"iptables -w -I {rule}")
     lab.run("consul", "force-leave", lab.node(3))

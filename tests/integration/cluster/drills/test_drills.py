@@ -1,8 +1,8 @@
 """Run drills on a cluster of three nodes, including drills that are interrupted or killed.
 
-Drills are slow because of the swarm's timeouts. It reports a lost manager after at least 9 seconds,
-and moves the tasks of a lost leader after 35. `consul-leader` runs on the cluster of
-the Consul tests. `rolling-restart` is the slowest drill, and runs only in the soak test.
+Drills are slow because the swarm needs at least 9 seconds to report a lost manager, and 35 seconds
+to move the tasks of a lost leader. `consul-leader` runs on the cluster of the Consul tests.
+`rolling-restart` is the slowest drill, and runs only in the soak test.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from tests.soak.run import soak
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
 
-CHAIN = "iptables -w -n -L PROVISION-DRILL >/dev/null 2>&1"
-TIMER = "systemctl is-active --quiet provision-drill-undo.timer"
+CHAIN_EXISTS = "iptables -w -n -L PROVISION-DRILL >/dev/null 2>&1"
+TIMER_IS_ACTIVE = "systemctl is-active --quiet provision-drill-undo.timer"
 
 
 @pytest.fixture(scope="module")
@@ -71,13 +71,15 @@ def interrupted_drill(cluster: CommandLine) -> Iterator[subprocess.Popen[str]]:
 def test_an_interrupted_drill_repairs_the_cluster(
     cluster: CommandLine, interrupted_drill: subprocess.Popen[str]
 ) -> None:
-    assert cluster.on(3, f"{CHAIN} && {TIMER} && echo cut").strip() == "cut"
+    assert cluster.on(3, f"{CHAIN_EXISTS} && {TIMER_IS_ACTIVE} && echo cut").strip() == "cut"
     interrupted_drill.send_signal(signal.SIGTERM)
     output, _ = interrupted_drill.communicate(timeout=300)
     assert interrupted_drill.returncode == 99
     assert "interrupted: repairing the fault" in output
     assert f"{cluster.node(3)}: repaired" in output
-    remaining = cluster.on(3, f"{CHAIN} && echo rules; {TIMER} && echo timer; true")
+    remaining = cluster.on(
+        3, f"{CHAIN_EXISTS} && echo rules; {TIMER_IS_ACTIVE} && echo timer; true"
+    )
     assert remaining == ""
     assert "provision-drill" not in cluster.on(1, "docker service ls")
 
@@ -88,17 +90,19 @@ def test_the_next_drill_repairs_the_damage_of_a_killed_one(
     interrupted_drill.kill()
     interrupted_drill.wait()
     undo_service = cluster.on(
-        3, f"{CHAIN} && {TIMER} && systemctl cat provision-drill-undo.service"
+        3, f"{CHAIN_EXISTS} && {TIMER_IS_ACTIVE} && systemctl cat provision-drill-undo.service"
     )
     assert "PROVISION-DRILL" in undo_service
     report = json.loads(cluster.run("drill", "node-reboot", "--json", "-", timeout=1500).stdout)
     assert report["passed"], report
     assert "repaired the fault of a killed drill" in report["moments"][0]["text"]
-    assert cluster.on(3, f"{CHAIN} && echo rules; {TIMER} && echo timer; true") == ""
+    assert (
+        cluster.on(3, f"{CHAIN_EXISTS} && echo rules; {TIMER_IS_ACTIVE} && echo timer; true") == ""
+    )
 
 
 @pytest.mark.parametrize("name", ["swarm-leader", "node-loss", "partition"])
-def test_a_drill_loses_no_writes_and_reports_possible_times(
+def test_a_drill_loses_no_writes_and_reports_plausible_times(
     cluster: CommandLine, name: str
 ) -> None:
     report = json.loads(cluster.run("drill", name, "--json", "-", timeout=1500).stdout)

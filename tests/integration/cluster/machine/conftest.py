@@ -1,4 +1,4 @@
-"""Create two machines in two clusters of one workspace, with `machine create` at the same time."""
+"""Run `machine create` twice in parallel, for two clusters in one workspace."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from tests.integration.machine_cli import MachineCli
 
 @dataclass(frozen=True)
 class Cli(MachineCli):
-    """The command, with the machines that it manages.
+    """The ``provision`` command and the two machines that it manages.
 
     Parameters:
-        first, second: machines, each in a cluster of the same name.
+        first, second: the machines' names. Each machine is in a cluster of the same name.
     """
 
     first: str = ""

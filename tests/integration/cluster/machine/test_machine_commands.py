@@ -126,7 +126,7 @@ def test_env_creates_a_docker_context(cli: Cli) -> None:
 
 
 @pytest.mark.parametrize(
-    ("shell", "setting", "unsetting"),
+    ("shell", "set_command", "unset_command"),
     [
         ("zsh", "export DOCKER_TLS_VERIFY=1", "unset DOCKER_HOST"),
         ("fish", "set -gx DOCKER_TLS_VERIFY '1';", "set -e DOCKER_HOST;"),
@@ -135,10 +135,10 @@ def test_env_creates_a_docker_context(cli: Cli) -> None:
     ],
 )
 def test_env_prints_the_syntax_of_each_shell(
-    cli: Cli, shell: str, setting: str, unsetting: str
+    cli: Cli, shell: str, set_command: str, unset_command: str
 ) -> None:
-    assert setting in cli.run("env", "--shell", shell, cli.first).stdout
-    assert unsetting in cli.run("env", "--shell", shell, "-u").stdout
+    assert set_command in cli.run("env", "--shell", shell, cli.first).stdout
+    assert unset_command in cli.run("env", "--shell", shell, "-u").stdout
     output = cli.run("env", "--shell", shell, "--no-proxy", cli.first, env={"NO_PROXY": "a"}).stdout
     assert f"a,{cli.machine('ip', cli.first)}" in output
 
@@ -148,8 +148,8 @@ def test_the_engine_refuses_clients_without_a_certificate_of_its_cluster(cli: Cl
     without_certificate = cli.ping(cli.first, cli.client(cli.first))
     assert "200" not in without_certificate
     assert "certificate" in without_certificate
-    of_other_cluster = cli.ping(cli.first, cli.client(cli.first, cli.second))
-    assert "200" not in of_other_cluster
+    with_foreign_certificate = cli.ping(cli.first, cli.client(cli.first, cli.second))
+    assert "200" not in with_foreign_certificate
     assert "400 Bad Request" in cli.ping(cli.first, None)
 
 
@@ -279,7 +279,7 @@ def test_machines_stop_start_and_restart(cli: Cli) -> None:
 def test_start_replaces_the_certificate_when_the_address_changes(cli: Cli) -> None:
     """Recreate the machine's network with other addresses, and then with the original ones."""
     original = cli.machine("ip", cli.second).rpartition(".")[0]
-    for prefix in ("192.168.125", original):  # provision gives no cluster the first one
+    for prefix in ("192.168.125", original):  # provision never assigns 192.168.125.0/24
         cli.machine("stop", cli.second)
         recreate_network(cli.second, f"{prefix}.0/24")
         assert "new certificate" in cli.machine("start", cli.second)
@@ -299,7 +299,7 @@ def recreate_network(machine: str, subnet: str) -> None:
 
 
 def test_an_existing_server_is_adopted_but_never_stopped_or_removed(cli: Cli) -> None:
-    """The second machine serves as an existing server."""
+    """Use the second machine as the existing server."""
     cluster = f"{cli.first}s"
     address = cli.machine("ip", cli.second)
     key = str(cli.inspect(cli.second)["Driver"]["SSHKeyPath"])
@@ -379,6 +379,6 @@ def test_rm_removes_a_machine_and_everything_it_used(cli: Cli) -> None:
         capture_output=True,
         text=True,
         check=True,
-        env={**os.environ, **cli.home},
+        env={**os.environ, **cli.variables},
     )
     assert cli.second not in contexts.stdout

@@ -24,7 +24,7 @@ from tests.integration.command_line import changes
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
-HERE = Path(__file__).parent
+RULE_TESTS_FOLDER = Path(__file__).parent
 
 
 @pytest.fixture(scope="module")
@@ -114,7 +114,7 @@ def test_a_second_run_and_check_mode_change_nothing(lab: CommandLine) -> None:
 
 def test_alert_rules_pass_their_unit_tests(lab: CommandLine) -> None:
     assert "10 rules found" in lab.on(1, "promtool check rules /etc/prometheus/rules/*.yml")
-    for file in sorted(HERE.glob("*_test.yml")):
+    for file in sorted(RULE_TESTS_FOLDER.glob("*_test.yml")):
         remote_path = f"/tmp/{file.name}"
         lab.run("scp", str(file), f"{lab.node(1)}:{remote_path}")
         assert "SUCCESS" in lab.on(1, f"promtool test rules {remote_path} 2>&1")

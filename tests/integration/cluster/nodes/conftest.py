@@ -1,4 +1,4 @@
-"""Create one cluster of Debian 11, 12 and 13.
+"""Create one cluster with nodes that run Debian 11, 12 and 13.
 
 Debian 12 and 13 start with the Docker Engine of the previous release.
 """

@@ -111,7 +111,7 @@ def test_a_rolling_upgrade_continues_after_it_was_killed(cluster: CommandLine) -
 def _move_leader_off_first_node(cluster: CommandLine) -> str:
     """Make a node with an older Engine the leader, and return its name.
 
-    The first node already has the newest Engine, so the upgrade would skip the leader.
+    The first node already has the newest Engine, so the upgrade skips it even if it is the leader.
     """
     # The Engine stays off until another node leads. If it returned within the election timeout of
     # 10 to 20 s, its node could be elected again.

@@ -1,6 +1,6 @@
 """Share a cluster with other people, and revoke their access.
 
-The tests share one cluster of two drivers and depend on their order. The last one removes it.
+The tests share one cluster with two drivers and depend on their order. The last test removes it.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from tests.integration.command_line import changes
 pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(1800)]
 
 
-def dockerd_process(workspace: Workspace, node: str) -> str:
+def dockerd_process_id(workspace: Workspace, node: str) -> str:
     """Return the process ID of a node's dockerd, which changes with every restart."""
     return workspace.ssh(node, "pidof dockerd").stdout.strip()
 
@@ -55,7 +55,7 @@ def test_nodes_of_different_drivers_form_one_cluster(shared: SharedCluster) -> N
 
 def test_grant_gives_access_without_restarting_engines(shared: SharedCluster) -> None:
     nodes = (shared.node, shared.server)
-    processes = [dockerd_process(shared.home, node) for node in nodes]
+    processes = [dockerd_process_id(shared.home, node) for node in nodes]
     ann = shared.workspace("ann")
     (ann.folder / ".ssh").mkdir(mode=0o700)
     key = ann.folder / ".ssh" / "id_ed25519"
@@ -64,7 +64,7 @@ def test_grant_gives_access_without_restarting_engines(shared: SharedCluster) ->
     assert "is a private key" in result.stderr
     shared.home.run("cluster", "grant", "ann", "--ssh-key", f"{key}.pub")
     shared.home.run("cluster", "grant", "ci")
-    assert [dockerd_process(shared.home, node) for node in nodes] == processes
+    assert [dockerd_process_id(shared.home, node) for node in nodes] == processes
     assert {
         line.split()[0] for line in shared.home.run("cluster", "grants").stdout.splitlines()
     } == ({"NAME", "ann", "ci"})
@@ -154,8 +154,8 @@ def test_every_node_refuses_a_revoked_person(shared: SharedCluster) -> None:
     ] == (["NAME", "ci"])
     assert set(join_tokens(shared)).isdisjoint(tokens)
     assert "checks passed" in shared.home.run("verify").stdout
-    # The revoked certificate opens no connection to Consul, and with a valid one Consul refuses the
-    # revoked tokens.
+    # Consul refuses the revoked certificate. It also refuses the revoked tokens when they are sent
+    # with a valid certificate.
     with pytest.raises(OSError):
         request_tokens(shared, ann)
     new_export = shared.root / "new-ci.cluster"
@@ -226,16 +226,16 @@ def test_import_with_take_over_moves_a_cluster(shared: SharedCluster) -> None:
     file = shared.root / "all.cluster"
     exported = shared.home.run("cluster", "export", str(file))
     assert f"your own SSH key for {shared.server}" in exported.stderr
-    heir = shared.workspace("heir")
-    heir.run("cluster", "import", str(file))
-    assert heir.ssh(shared.node, "hostname").stdout.strip() == shared.node
+    new_owner = shared.workspace("heir")
+    new_owner.run("cluster", "import", str(file))
+    assert new_owner.ssh(shared.node, "hostname").stdout.strip() == shared.node
     key = shared.other.state / "id_ed25519"
-    result = heir.run("cluster", "import", "--take-over", "--ssh-key", str(key), str(file))
+    result = new_owner.run("cluster", "import", "--take-over", "--ssh-key", str(key), str(file))
     assert "these people still have access: ci" in result.stdout
-    assert changes(heir.run("up").stdout) == 0
+    assert changes(new_owner.run("up").stdout) == 0
     network = docker.from_env().networks.get(f"provision-{shared.home.cluster}")
     network.disconnect(shared.server, force=True)
-    output = heir.run("down", "--yes").stdout
+    output = new_owner.run("down", "--yes").stdout
     assert f"{shared.node}: removed" in output
     assert f"{shared.server}: not part of the cluster any more" in output
     label: dict[str, Any] = {"label": f"provision.cluster={shared.home.cluster}"}

@@ -25,7 +25,7 @@ from tests.integration.cluster.conftest import CommandLine
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
 OPTIONS = "--endpoint-mode dnsrr --no-resolve-image --stop-grace-period=1s --network services"
-"""Options with which a service runs without IPVS in the kernel, and without a registry."""
+"""Options that let a service run without IPVS in the kernel and without a registry."""
 
 
 def nodes(lab: CommandLine) -> dict[int, dict[str, Any]]:
@@ -52,7 +52,7 @@ def nodes_of_service(lab: CommandLine, service: str) -> list[int]:
 def wait_until(condition: Callable[[], bool], description: str) -> None:
     deadline = time.monotonic() + 300
     while not condition():
-        assert time.monotonic() < deadline, description
+        assert time.monotonic() < deadline, f"timed out waiting until {description}"
         time.sleep(0.5)
 
 

@@ -1,4 +1,4 @@
-"""Create one cluster for all tests of workloads."""
+"""Create one cluster for all workload tests."""
 
 from __future__ import annotations
 
@@ -28,5 +28,5 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Create a folder for files of images and stacks."""
+    """Create a folder for image archives and Compose files."""
     return tmp_path_factory.mktemp("files")

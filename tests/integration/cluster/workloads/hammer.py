@@ -1,4 +1,4 @@
-"""Send requests continuously while something else happens."""
+"""Send HTTP requests continuously in the background, and count the responses."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Hammer:
         self._stop = threading.Event()
         self._lock = threading.Lock()
         self._threads = [
-            threading.Thread(target=self._work, args=(address,)) for address in addresses
+            threading.Thread(target=self._send_requests, args=(address,)) for address in addresses
         ]
 
     def __enter__(self) -> Self:
@@ -36,7 +36,7 @@ class Hammer:
         for thread in self._threads:
             thread.join()
 
-    def _work(self, address: str) -> None:
+    def _send_requests(self, address: str) -> None:
         while not self._stop.is_set():
             try:
                 status, text = get(address, "/", self._port)

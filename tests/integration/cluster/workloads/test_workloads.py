@@ -87,12 +87,12 @@ def test_push_loads_an_image_only_on_nodes_without_it(lab: CommandLine, files: P
         image_options += ["--entrypoint", "/bin/busybox httpd -f -p 80", "-o", str(archive)]
         lab.run("image", "pack", f"shop:{version}", *image_options, *options)
     two_nodes = f"{lab.node(1)},{lab.node(2)}"
-    first = lab.run("image", "push", str(files / "shop-1.tar"), "--nodes", two_nodes).stdout
-    assert "2 loaded" in first
+    first_push = lab.run("image", "push", str(files / "shop-1.tar"), "--nodes", two_nodes).stdout
+    assert "2 loaded" in first_push
     dry_run = lab.run("image", "push", str(files / "shop-1.tar"), "--check").stdout
     assert "1 would be loaded, 2 already present" in dry_run
-    third = lab.run("image", "push", str(files / "shop-1.tar")).stdout
-    assert "1 loaded, 2 already present" in third
+    second_push = lab.run("image", "push", str(files / "shop-1.tar")).stdout
+    assert "1 loaded, 2 already present" in second_push
     for number in (1, 2, 3):
         assert "shop:1" in lab.on(number, "docker images --format '{{.Repository}}:{{.Tag}}'")
     refused = lab.run("image", "push", "no-such-image:1", expect=None)
@@ -255,7 +255,7 @@ def test_docker_swarm_service_waits_and_reports_a_rollback(lab: CommandLine, fil
     docker(lab, "service", "rm", "solo")
 
 
-def test_deploy_rm_removes_everything_of_a_stack(lab: CommandLine) -> None:
+def test_deploy_rm_removes_all_objects_of_a_stack(lab: CommandLine) -> None:
     lab.run("deploy", "rm", "--yes", "shop")
     assert "does not exist" in lab.run("deploy", "rm", "--yes", "shop").stdout
     assert not any(name.startswith("shop_") for name in services(lab))

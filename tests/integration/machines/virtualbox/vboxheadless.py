@@ -1,4 +1,4 @@
-"""The stand-in for VBoxHeadless: forward a machine's ports until it stops.
+"""Forward a machine's ports until it stops, as a stand-in for VBoxHeadless.
 
     vboxheadless.py CONTAINER ADDRESS RULE...
 
@@ -32,7 +32,9 @@ async def forward_ports(container: str, address: str, rules: Sequence[str]) -> N
         writer.close()
 
     def forward(port: int) -> Callable[..., Any]:
-        async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        async def handle_connection(
+            reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+        ) -> None:
             try:
                 guest_reader, guest_writer = await asyncio.open_connection(address, port)
             except OSError:
@@ -40,7 +42,7 @@ async def forward_ports(container: str, address: str, rules: Sequence[str]) -> N
                 return
             await asyncio.gather(copy(reader, guest_writer), copy(guest_reader, writer))
 
-        return connected
+        return handle_connection
 
     for rule in rules:
         _name, _protocol, host, host_port, _guest, guest_port = rule.split(",")

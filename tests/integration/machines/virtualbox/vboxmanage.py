@@ -41,13 +41,13 @@ REGISTRY = HOME / "registry.json"
 LABEL = "provision.test.virtualbox"
 IMAGES = Path(__file__).parents[4] / "images"
 
-# Settings of Vagrant that this program stores but does not apply.
+# Options of `modifyvm` that this program stores as machine settings.
 SETTINGS = {
     *("cpus", "memory", "name", "rtcuseutc", "natdnsproxy1", "natdnshostresolver1"),
     *("uart1", "uartmode1", "macaddress1"),
 }
 
-# Turn a container into a Vagrant box with its user, the public key of Vagrant and networkd.
+# Turn a container into a Vagrant box with the vagrant user, Vagrant's public key and networkd.
 GUEST_SETUP = r"""
 set -eu
 until systemctl show --property=Version >/dev/null 2>&1; do sleep 0.1; done
@@ -101,8 +101,8 @@ def docker(*arguments: str, check: bool = True, environment: dict[str, str] | No
 
 
 def find_machine(content: dict[str, Any], key: str) -> Machine:
-    for identity, machine in content["machines"].items():
-        if key in (identity, machine["settings"]["name"]):
+    for object_id, machine in content["machines"].items():
+        if key in (object_id, machine["settings"]["name"]):
             return machine
     fail(f"Could not find a registered machine named '{key}'", "VBOX_E_OBJECT_NOT_FOUND")
 
@@ -129,9 +129,9 @@ def machine_state(machine: Machine) -> str:
 
 
 def add_machine(content: dict[str, Any], name: str, disk: str, capacity: int) -> Machine:
-    identity, medium = str(uuid.uuid4()), str(uuid.uuid4())
+    object_id, medium = str(uuid.uuid4()), str(uuid.uuid4())
     machine: Machine = {
-        "id": identity,
+        "id": object_id,
         "settings": {"name": name, "cpus": "1", "memory": "512", "macaddress1": "080027AABBCC"},
         "adapters": {"1": {"type": "nat"}},
         "forwarding": {},
@@ -139,7 +139,7 @@ def add_machine(content: dict[str, Any], name: str, disk: str, capacity: int) ->
         "snapshots": [],
         "disk": medium,
     }
-    content["machines"][identity] = machine
+    content["machines"][object_id] = machine
     add_medium(content, medium, disk, capacity)
     folder = HOME / "machines" / name
     folder.mkdir(parents=True, exist_ok=True)
@@ -147,7 +147,7 @@ def add_machine(content: dict[str, Any], name: str, disk: str, capacity: int) ->
     return machine
 
 
-def add_medium(content: dict[str, Any], identity: str, location: str, capacity: int) -> None:
+def add_medium(content: dict[str, Any], object_id: str, location: str, capacity: int) -> None:
     """Register a disk image. Its file name determines its format.
 
     Parameters:
@@ -156,7 +156,7 @@ def add_medium(content: dict[str, Any], identity: str, location: str, capacity: 
     file = Path(location)
     file.parent.mkdir(parents=True, exist_ok=True)
     file.touch()
-    content["media"][identity] = {
+    content["media"][object_id] = {
         "location": location,
         "capacity": capacity,
         "format": file.suffix.removeprefix(".").upper(),
@@ -164,9 +164,9 @@ def add_medium(content: dict[str, Any], identity: str, location: str, capacity: 
 
 
 def find_medium(content: dict[str, Any], key: str) -> str:
-    for identity, medium in content["media"].items():
-        if key in (identity, medium["location"]):
-            return str(identity)
+    for object_id, medium in content["media"].items():
+        if key in (object_id, medium["location"]):
+            return str(object_id)
     fail(f"Could not find file for the medium '{key}'", "VBOX_E_FILE_ERROR")
 
 
@@ -182,8 +182,8 @@ def list_objects(content: dict[str, Any], arguments: list[str]) -> None:
                 print(f"NetworkMask:     {interface.get('netmask', '')}")
                 print("IPV6Address:     \nIPV6NetworkMaskPrefixLength: 0\nStatus:          Up\n")
         case ["hdds"]:
-            for identity, medium in content["media"].items():
-                print(f"UUID:           {identity}")
+            for object_id, medium in content["media"].items():
+                print(f"UUID:           {object_id}")
                 print(f"Location:       {medium['location']}")
                 print(f"Storage format: {medium['format']}")
                 print(f"Capacity:       {medium['capacity']} MBytes\n")
@@ -256,7 +256,7 @@ def clonevm(content: dict[str, Any], arguments: list[str]) -> None:
     master = find_machine(content, arguments[0])
     options = dict(parse_options(arguments[1:], flags=("register",)))
     if options.get("options") != "link" or options.get("snapshot") not in master["snapshots"]:
-        fail(f"Only linked clones of a snapshot are known here: {arguments}")
+        fail(f"Only linked clones of a snapshot are supported: {arguments}")
     medium = content["media"][master["disk"]]
     clone = HOME / "machines" / options["name"] / "Snapshots" / "clone.vmdk"
     add_machine(content, options["name"], str(clone), medium["capacity"])
@@ -312,10 +312,10 @@ def rename(content: dict[str, Any], machine: Machine, name: str) -> None:
 
 def startvm(content: dict[str, Any], arguments: list[str]) -> None:
     machine = find_machine(content, arguments[0])
-    identity, settings = machine["id"], machine["settings"]
+    object_id, settings = machine["id"], machine["settings"]
     if machine_state(machine) == "running":
         fail(f"The machine '{settings['name']}' is already locked", "VBOX_E_INVALID_OBJECT_STATE")
-    if not docker("ps", "-aq", "--filter", f"name=^{identity}$"):
+    if not docker("ps", "-aq", "--filter", f"name=^{object_id}$"):
         create_guest(machine)
     networks = [
         adapter["interface"]
@@ -323,17 +323,17 @@ def startvm(content: dict[str, Any], arguments: list[str]) -> None:
         if adapter["type"] == "hostonly"
     ]
     for network in networks:
-        docker("network", "disconnect", f"{LABEL}.{network}", identity, check=False)
-    docker("start", identity)
-    for network in networks:  # Connected after the start, the network becomes eth1.
-        docker("network", "connect", f"{LABEL}.{network}", identity)
+        docker("network", "disconnect", f"{LABEL}.{network}", object_id, check=False)
+    docker("start", object_id)
+    for network in networks:  # Connect after the start, so that the interface becomes eth1.
+        docker("network", "connect", f"{LABEL}.{network}", object_id)
     key = (IMAGES / "box" / "vagrant.pub").read_text().strip()
-    docker("exec", "-e", f"KEY={key}", identity, "sh", "-c", GUEST_SETUP)
-    address = docker("inspect", "-f", "{{.NetworkSettings.Networks.bridge.IPAddress}}", identity)
+    docker("exec", "-e", f"KEY={key}", object_id, "sh", "-c", GUEST_SETUP)
+    address = docker("inspect", "-f", "{{.NetworkSettings.Networks.bridge.IPAddress}}", object_id)
     headless = Path(__file__).with_name("vboxheadless.py")
     with (HOME / "headless.log").open("a") as log:
         subprocess.Popen(
-            [sys.executable, headless, identity, address, *machine["forwarding"].values()],
+            [sys.executable, headless, object_id, address, *machine["forwarding"].values()],
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
@@ -374,7 +374,7 @@ def unregistervm(content: dict[str, Any], arguments: list[str]) -> None:
     if machine_state(machine) == "running":
         fail("Cannot unregister the machine while it is locked", "VBOX_E_INVALID_OBJECT_STATE")
     if arguments[1:] != ["--delete"]:
-        fail(f"Only --delete is known here: {arguments}")
+        fail(f"Only --delete is supported: {arguments}")
     docker("rm", "--force", "--volumes", machine["id"], check=False)
     del content["machines"][machine["id"]], content["media"][machine["disk"]]
     subprocess.run(["rm", "-rf", str(HOME / "machines" / machine["settings"]["name"])], check=True)
@@ -393,7 +393,7 @@ def modifymedium(content: dict[str, Any], arguments: list[str]) -> None:
     medium = content["media"][find_medium(content, key)]
     options = dict(parse_options(rest))
     if set(options) != {"resizebyte"}:
-        fail(f"Only --resizebyte is known here: {arguments}")
+        fail(f"Only --resizebyte is supported: {arguments}")
     if medium["format"] != "VDI":
         fail("Resizing is not yet supported for medium", "VBOX_E_NOT_SUPPORTED")
     medium["capacity"] = int(options["resizebyte"]) >> 20
@@ -403,16 +403,16 @@ def storageattach(content: dict[str, Any], arguments: list[str]) -> None:
     machine = find_machine(content, arguments[0])
     options = dict(parse_options(arguments[1:]))
     if (options["storagectl"], options["port"], options["device"]) != ("SATA Controller", "0", "0"):
-        fail(f"Only the first port is known here: {arguments}")
+        fail(f"Only the first port is supported: {arguments}")
     medium = options["medium"]
     machine["disk"] = "" if medium == "none" else find_medium(content, medium)
 
 
 def closemedium(content: dict[str, Any], arguments: list[str]) -> None:
-    identity = find_medium(content, arguments[0])
-    if identity in [machine["disk"] for machine in content["machines"].values()]:
+    object_id = find_medium(content, arguments[0])
+    if object_id in [machine["disk"] for machine in content["machines"].values()]:
         fail("The medium is attached to a machine", "VBOX_E_OBJECT_IN_USE")
-    Path(content["media"].pop(identity)["location"]).unlink(missing_ok=True)
+    Path(content["media"].pop(object_id)["location"]).unlink(missing_ok=True)
 
 
 def hostonlyif(content: dict[str, Any], arguments: list[str]) -> None:

@@ -52,7 +52,9 @@ class DaskCluster:
             process.wait()
 
 
-def start(options: Sequence[str] = (), protocol: str = "tcp", workers: int = 0) -> DaskCluster:
+def start_cluster(
+    options: Sequence[str] = (), protocol: str = "tcp", workers: int = 0
+) -> DaskCluster:
     listen = ("--port", "0", "--protocol", protocol)
     scheduler = _start_process("dask_scheduler", *LOOPBACK, *listen, *options)
     address = _wait_for_output(scheduler, r"Scheduler at:\s*(\S+)")
@@ -90,7 +92,7 @@ def _wait_for_output(process: subprocess.Popen[str], pattern: str) -> str:
 @pytest.fixture(scope="module")
 def dask() -> Iterator[DaskCluster]:
     """Provide a cluster of three workers. Tests that kill a worker add another one."""
-    cluster = start(workers=3)
+    cluster = start_cluster(workers=3)
     yield cluster
     cluster.stop()
 

@@ -30,11 +30,11 @@ from provision.runner.run import run
 from provision.transport.dask import worker
 from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Sessions
-from tests.integration.transport.dask.conftest import DaskCluster, start
+from tests.integration.transport.dask.conftest import DaskCluster, start_cluster
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(300)]
 
-EVERYTHING = """
+PLAYBOOK = """
 - hosts: all
   vars:
     folder: /tmp/{{ inventory_hostname }}
@@ -43,9 +43,9 @@ EVERYTHING = """
     - file: {path: "{{ folder }}", state: directory}
     - copy: {content: "{{ item }}\\n", dest: "{{ folder }}/{{ item }}"}
       loop: [one, two]
-      notify: told
+      notify: report
     - template: {src: page.j2, dest: "{{ folder }}/page"}
-      notify: told
+      notify: report
     - copy: {src: large.bin, dest: "{{ folder }}/large.bin"}
     - fetch: {src: "{{ folder }}/page", dest: "FETCHED/", flat: false}
     - command: cat {{ folder }}/page
@@ -55,15 +55,15 @@ EVERYTHING = """
     - command: id -un
       become: true
       become_user: nobody
-      register: who
+      register: user_name
       changed_when: false
-    - assert: {that: who.stdout == 'nobody'}
+    - assert: {that: user_name.stdout == 'nobody'}
     - command: echo {{ secret }}
       no_log: true
       register: hidden
     - raw: echo raw
-      register: shell
-    - assert: {that: "shell.stdout_lines == ['raw']"}
+      register: raw_result
+    - assert: {that: "raw_result.stdout_lines == ['raw']"}
     - block:
         - command: "false"
       rescue:
@@ -80,7 +80,7 @@ EVERYTHING = """
     - command: cat {{ folder }}/absent
       when: inventory_hostname == 'cyd'
   handlers:
-    - name: told
+    - name: report
       debug: {msg: handled}
 """
 
@@ -146,7 +146,7 @@ def play(hosts_file: Path, tmp_path: Path) -> Callable[..., Recorder]:
 def test_a_run_on_workers_has_the_same_results_as_a_local_run(
     play: Callable[..., Recorder], sessions: Sessions, tmp_path: Path
 ) -> None:
-    local, remote = play(EVERYTHING, None), play(EVERYTHING, sessions)
+    local, remote = play(PLAYBOOK, None), play(PLAYBOOK, sessions)
     for host in ("ada", "bob", "cyd"):
         assert remote.results(host) == local.results(host)
         fetched = tmp_path / "fetched-1" / host / "tmp" / host / "page"
@@ -166,7 +166,7 @@ def test_each_host_keeps_one_connection_and_workers_share_the_hosts(
     workers = set()
     for host in ("ada", "bob", "cyd"):
         outputs = {stdout for _, _, stdout in recorder.results(host)}
-        # All tasks print the same, so they use one agent and one connection.
+        # Identical output shows that all tasks use one agent and one connection.
         assert len(outputs) == 1
         workers.add(dask.worker_with_port(int(outputs.pop().split()[2])).pid)
     assert len(workers) == 3
@@ -275,7 +275,7 @@ def test_a_scheduler_is_reached_over_tls_and_needs_workers(
         f"--tls-{name}={files[part]}"
         for name, part in (("ca-file", "ca"), ("cert", "cert"), ("key", "key"))
     ]
-    cluster = start(options, "tls")
+    cluster = start_cluster(options, "tls")
     try:
         paths = (str(files[name]) for name in ("ca", "client", "client-key"))
         scheduler = Scheduler(cluster.address, *paths)
@@ -318,7 +318,7 @@ def _lines_without_times(text: str) -> list[str]:
     return sorted(line for line in text.splitlines() if not line.startswith(time_dependent))
 
 
-def test_the_command_prints_the_same_with_and_without_a_scheduler(
+def test_the_command_prints_the_same_output_with_and_without_a_scheduler(
     dask: DaskCluster, hosts_file: Path, tmp_path: Path
 ) -> None:
     playbook = tmp_path / "book.yml"
