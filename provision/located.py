@@ -180,10 +180,12 @@ class _Loader(_BoundedLoader):
 
 
 class _ComposeLoader(_Loader):
-    """Read ``53:53`` as text, as Docker does, and not as a number in base 60 (YAML 1.1)."""
+    """Read ``53:53`` and ``yes`` as text, as Docker does. YAML 1.1 has a number and a boolean."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         if node.tag.endswith((":int", ":float")) and ":" in node.value:
+            node.tag = _STRING_TAG
+        if node.tag.endswith(":bool") and node.value.lower() not in ("true", "false"):
             node.tag = _STRING_TAG
         return super().construct_object(node, deep)
 

@@ -186,7 +186,7 @@ def load(name: str, expected: str) -> Tuple[str, Optional[str]]:
 
 def start(name: str, expected: str) -> None:
     gc.disable()  # Saves 2 ms at startup. The agent enables it again after its hello.
-    os.umask(0o077)
+    login_umask = os.umask(0o077)
     # Output of the login shell or sudo must not end up between frames.
     os.dup2(os.open(os.devnull, os.O_RDWR), 2)
     try:
@@ -196,6 +196,7 @@ def start(name: str, expected: str) -> None:
     except Exception as error:  # noqa: BLE001 - the controller reports the error
         send_status("error", "%s: %s" % (type(error).__name__, error))
         return
+    os.umask(login_umask)
     send_status("have")
     main.main(temporary)
 

@@ -366,7 +366,7 @@ def prepare_process() -> None:
     The working directory is where the login or the local agent started, or the user's home if that
     directory is not accessible.
     """
-    os.umask(0o022)
+    os.umask(os.umask(0o022) | 0o022)  # keeps a stricter umask of the login
     try:
         if not os.access(os.getcwd(), os.R_OK | os.X_OK):
             os.chdir(pwd.getpwuid(os.geteuid()).pw_dir)

@@ -173,7 +173,7 @@ def _enable(
     result: Dict[str, Any],
 ) -> None:
     state = status.get("UnitFileState", "")
-    if not state:
+    if state in ("", "generated"):
         # Only is-enabled reports the state of a unit that was generated from an init script.
         output = manager.control("is-enabled", unit).stdout.split()
         state = output[-1] if output else ""

@@ -154,8 +154,8 @@ def explain(
     plays: list[Play] = []
     if playbook is not None:
         plays = _plays(playbook, vault, {**overrides, "groups": loaded_inventory.groups_map()})
-        loaded_inventory.load_adjacent(playbook.absolute().parent)
         plays = [play for play in plays if selected_host in loaded_inventory.match(play.hosts)]
+        loaded_inventory.load_adjacent((plays[0].file if plays else playbook).absolute().parent)
     else:
         loaded_inventory.load_adjacent(Path.cwd())
     levels = list(loaded_inventory.layers(selected_host))

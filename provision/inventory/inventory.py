@@ -173,10 +173,14 @@ class Inventory:
             add()
 
     def load_adjacent(self, directory: Path) -> None:
-        """Use the group_vars and host_vars next to a playbook. They override the inventory's."""
-        folders = {folder.folder.absolute() for folder in self._playbook_folders}
-        if directory.absolute() not in folders:
-            self._playbook_folders.append(VariableFolder(directory, self.vault))
+        """Use the group_vars and host_vars next to a playbook, instead of those of the last one.
+
+        They override the inventory's.
+        """
+        if [folder.folder.absolute() for folder in self._playbook_folders] != [
+            directory.absolute()
+        ]:
+            self._playbook_folders = [VariableFolder(directory, self.vault)]
             self._variables.clear()
 
     def ignore_file(self, path: Path) -> None:

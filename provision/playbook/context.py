@@ -94,7 +94,8 @@ class LoadState:
             for name in entry if isinstance(entry, list) else [entry]:
                 # The runner reports errors in these files when it needs them.
                 with suppress(DataError):
-                    rendered = render_name("a file's name", name, layers, Location(""), "")
+                    name_layers = [self.extra_vars, *layers]
+                    rendered = render_name("a file's name", name, name_layers, Location(""), "")
                     if path := find_vars_file(rendered, self.base):
                         variables = self.read_yaml(path)
                         layers.insert(0, variables if isinstance(variables, dict) else {})

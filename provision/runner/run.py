@@ -107,15 +107,14 @@ def run(
 def _run_playbook(run: RunState, playbook: Playbook) -> bool:
     """Run the plays of a playbook. Return False if the run ends here."""
     run.publish(PlaybookStarted(path=str(playbook.path), plays=len(playbook.plays)))
-    directory = playbook.path.absolute().parent
-    run.magic["playbook_dir"] = str(directory)
-    run.inventory.load_adjacent(directory)
-    run.refresh_groups()
+    run.magic["playbook_dir"] = str(playbook.path.absolute().parent)
     return all(_run_play(run, play) for play in playbook.plays)
 
 
 def _run_play(run: RunState, play: Play) -> bool:
     """Run one play, batch by batch. Return False if the run ends because a whole batch failed."""
+    run.inventory.load_adjacent(play.file.absolute().parent)
+    run.refresh_groups()
     if play.vars_prompt:
         answers = ask_for_variables(play, run.templar, run.magic, run.extra_vars)
         play = replace(play, vars={**play.vars, **answers})

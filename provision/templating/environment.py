@@ -315,6 +315,7 @@ _Environment = TypeVar("_Environment", bound=Environment)
 
 def _add_functions(environment: _Environment) -> _Environment:
     environment.optimized = False  # Folding constants takes longer than evaluating them.
+    environment.cache = None  # Its keys are relative names, which several roles may use.
     environment.globals.update(GLOBALS)
     environment.filters, environment.tests = _functions()  # type: ignore[assignment]
     return environment

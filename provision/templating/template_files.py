@@ -129,7 +129,7 @@ def with_file_variables(scope: Scope, path: Path, name: str, dest: object = None
         except (ValueError, LookupError) as error:
             raise TemplateError(
                 f"the setting ansible_managed has invalid braces: {error!r}",
-                hint="it can contain {file}, {host}, {uid}, and templates with double braces: {{{{",
+                hint="use {file}, {host} or {uid}, and double all other braces",
             ) from None
         variables["ansible_managed"] = LocatedStr(modified.strftime(managed))
     return scope.child(variables)

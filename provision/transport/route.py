@@ -76,7 +76,10 @@ def _route(target: Target) -> list[Hop]:
     address = target.address or target.name
     target_hop = _hop(target, config, address, target.port, target.user)
     if target_hop.proxy_command is not None and not target.jump_hosts:
-        return [target_hop]
+        # Paramiko replaces %p and %r with the values of the configuration.
+        options = (f"port {target_hop.port}", f"user {target_hop.user}", *target.ssh_options)
+        config = _read_config(dataclasses.replace(target, ssh_options=options))
+        return [_hop(target, config, address, target.port, target.user)]
     jumps = list(target.jump_hosts) or _proxy_jump(config, address)
     hops = [_jump(target, config, jump) for jump in jumps]
     if len(hops) > MAX_HOPS:

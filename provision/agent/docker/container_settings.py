@@ -155,7 +155,8 @@ def _without_cap_prefix(name: str) -> str:
 
 
 def _binds(param: str, value: List[str]) -> List[str]:
-    return sorted(entry for entry in value if ":" in entry)
+    """Return the volumes that have a source, without the default mode, which Ansible adds."""
+    return sorted(re.sub(r"^([^:]*:[^:]*):rw$", r"\1", entry) for entry in value if ":" in entry)
 
 
 def _tmpfs(param: str, value: List[str]) -> Dict[str, str]:
@@ -291,7 +292,7 @@ SETTINGS: Tuple[Setting, ...] = (
     _config("stop_timeout", "StopTimeout"),
     _config("exposed_ports", "ExposedPorts", _exposed_ports, many=True),
     _config("healthcheck", "Healthcheck", _health, many=True),
-    _host("volumes", "Binds", _binds, many=True, decode=sorted),
+    _host("volumes", "Binds", _binds, many=True, decode=lambda binds: _binds("", binds)),
     _host(
         "mounts",
         "Mounts",

@@ -47,7 +47,8 @@ class Desired:
         if self._merge_labels:
             self._forms.setdefault("labels", {})
         if args["resolve_image"] and "image" in self._forms:
-            self._forms["image"] = with_digest(engine, self._forms["image"])
+            image = self._forms["image"]
+            self._forms["image"] = with_digest(engine, image, login_header(image))
 
     def differences(self, spec: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
         """Return the settings that differ: parameter -> (current, requested)."""
@@ -139,11 +140,14 @@ def _force_update_count(spec: Mapping[str, Any]) -> int:
     return int((spec.get("TaskTemplate") or {}).get("ForceUpdate") or 0)
 
 
-def with_digest(engine: Engine, image: str) -> str:
-    """Return an image's name with its current digest in the registry. Raises ModuleFailed."""
+def with_digest(engine: Engine, image: str, headers: Mapping[str, str]) -> str:
+    """Return an image's name with its current digest in the registry. Raises ModuleFailed.
+
+    Parameters:
+        headers: the registry's credentials, if the Engine may see them.
+    """
     if "@" in image:
         return image
-    headers = login_header(image)
     try:
         distribution = engine.request(
             "GET", f"/distribution/{full_name(image)}/json", headers=headers

@@ -143,7 +143,9 @@ class StackChange:
             return requested
         if policy == "changed" and (current.get("Labels") or {}).get(IMAGE_LABEL) == image:
             return requested
-        container_spec = dict(task["ContainerSpec"], Image=with_digest(self._engine, image))
+        # Nodes get the controller's credentials only with with_registry_auth.
+        pinned_image = with_digest(self._engine, image, self._login_header(requested))
+        container_spec = dict(task["ContainerSpec"], Image=pinned_image)
         return dict(requested, TaskTemplate=dict(task, ContainerSpec=container_spec))
 
     def _wait(self, names: Container[str]) -> None:

@@ -28,7 +28,12 @@ def stack_objects(engine: Engine, kind: str, stack: str) -> List[Dict[str, Any]]
 
     Parameters:
         kind: ``services``, ``secrets``, ``configs`` or ``networks``.
+
+    Raises:
+        ModuleFailed: the name is empty. As a label's value, it would match every stack.
     """
+    if not stack:
+        raise ModuleFailed("the stack's name is empty")
     objects: List[Dict[str, Any]] = engine.get(
         f"/{kind}", {"filters": {"label": [f"{STACK_LABEL}={stack}"]}}
     )

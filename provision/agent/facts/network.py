@@ -27,8 +27,8 @@ def collect() -> Dict[str, Any]:
         "locally_reachable_ips": local_networks(),
     }
     for name, facts in interfaces.items():
-        # As in Ansible, names of variables have no dashes or dots.
-        collected[name.replace("-", "_").replace(".", "_").replace(":", "_")] = facts
+        # As in Ansible, names of variables have no dashes or colons, but keep the dot of a VLAN.
+        collected[name.replace("-", "_").replace(":", "_")] = facts
     return collected
 
 

@@ -21,7 +21,7 @@ SPEC = Spec(
             choices=("absent", "directory", "file", "hard", "link", "touch"),
         ),
         *permissions.PARAMS,
-        Param("src", "What a link points to.", type="path"),
+        Param("src", "The target of a link.", type="path"),
         Param(
             "recurse",
             "Also set permissions of the directory's content. Links in it are not followed.",
@@ -45,13 +45,13 @@ SPEC = Spec(
     returns=(
         ("path", "the path"),
         ("dest", "the path, for link, hard and touch"),
-        ("src", "what the link points to"),
+        ("src", "the link's target"),
         ("state", "the new state"),
         ("mode", 'its permissions, such as "0644"'),
         ("owner", "its user"),
         ("group", "its group"),
-        ("uid", "the owner's number"),
-        ("gid", "the group's number"),
+        ("uid", "the owner's user ID"),
+        ("gid", "the group ID"),
         ("size", "bytes"),
     ),
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/file_module.html",
@@ -121,7 +121,7 @@ class _Change:
         return result
 
 
-def _absent(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _ensure_absent(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     if before == "absent":
         return
     change.becomes("absent")
@@ -146,7 +146,7 @@ def _content(path: str) -> Dict[str, List[str]]:
     return content
 
 
-def _directory(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _ensure_directory(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     if before not in ("absent", "directory"):
         raise task.fail(f"{path} already exists as a {before}", path=path)
     if before == "absent":
@@ -180,7 +180,7 @@ def _tree(path: str) -> Iterator[str]:
             yield os.path.join(folder, name)
 
 
-def _file(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _ensure_file(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     if before == "absent" and task.check:
         # An earlier task would have created it.
         change.becomes("file")
@@ -254,7 +254,7 @@ def _parse_time(task: ModuleTask, text: str, layout: str) -> Optional[int]:
         raise task.fail(f"the time '{text}' does not have the format '{layout}'") from None
 
 
-def _link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     args = task.args
     src = args["src"]
     if src is None:
@@ -290,7 +290,7 @@ def _link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     _apply_attributes(task, path, change)
 
 
-def _hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
+def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
     args = task.args
     src = args["src"]
     if src is None:
@@ -331,10 +331,10 @@ def _link_atomically(task: ModuleTask, path: str, create_link: Any) -> None:
 
 
 _STATES = {
-    "absent": _absent,
-    "directory": _directory,
-    "file": _file,
-    "hard": _hard_link,
-    "link": _link,
+    "absent": _ensure_absent,
+    "directory": _ensure_directory,
+    "file": _ensure_file,
+    "hard": _ensure_hard_link,
+    "link": _ensure_link,
     "touch": _touch,
 }

@@ -83,6 +83,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         if task.check:
             return _result(task, names, True, [], Completed(0, "", ""))
         creation = _make_environment(task)
+    if not names and not args["requirements"]:
+        return _result(task, names, creation is not None, [], Completed(0, "", ""))
     pip = _program(task)
     if task.check:
         changed = _would_change(task, pip, names)

@@ -72,8 +72,8 @@ SPEC = Spec(
         ("mode", 'the directory\'s permissions, such as "0755"'),
         ("owner", "its user"),
         ("group", "its group"),
-        ("uid", "the owner's number"),
-        ("gid", "the group's number"),
+        ("uid", "the owner's user ID"),
+        ("gid", "the group ID"),
         ("size", "its size in bytes"),
         ("state", "directory"),
     ),
@@ -219,7 +219,8 @@ def destination_of(member: Member, dest: str, options: Options) -> Optional[str]
         return None
     if any(_matches("/".join(parts[start:]), options.exclude) for start in range(len(parts))):
         return None
-    parts = parts[options.strip :]
+    components = [part for part in member.name.split("/") if part]  # tar also counts "."
+    parts = [part for part in components[options.strip :] if part != "."]
     if not parts:
         return None
     path = os.path.join(dest, *parts)

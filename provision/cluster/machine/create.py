@@ -16,6 +16,7 @@ from provision.cluster.creation import create_missing, prepare
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.playbooks import run_playbooks
+from provision.cluster.servers import require_free
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.located import dump_data
@@ -107,6 +108,7 @@ def _declare(store: ClusterStore, machine: MachineOptions, progress: Progress) -
         if len(saved_shape.manager_indexes) == saved_shape.managers:
             # The machine may get the index of a removed manager, but must not take over its role.
             shape = shape.with_managers(saved_shape.manager_indexes)
+    require_free(store, [entry])
     main_driver = state.driver if state is not None else entry.driver
     options = state.driver_options if state is not None else {}
     return Cluster.declared(store, state, shape, main_driver, options, selected_driver=entry.driver)

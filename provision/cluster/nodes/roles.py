@@ -12,7 +12,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.members import Member, answering_manager, members
-from provision.errors import UsageError
+from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import Node
 
 
@@ -133,9 +133,14 @@ def cluster_state(operation: Operation) -> ClusterState:
 
     Raises:
         NoAnswer: a swarm exists, but no manager answers.
-        MachineError: Consul runs, but has no leader.
+        MachineError: no manager can be reached, or Consul runs but has no leader.
     """
     view = operation.view
     swarm_exists = swarm_departure.swarm_exists(view)
+    if not swarm_exists and len(view.nodes) > 1 and all(map(view.check_connection, view.managers)):
+        raise MachineError(
+            "no manager answers, so it is unknown whether the swarm and Consul keep their quorum",
+            hint="run `provision up` to start the machines, or `provision down` to remove them all",
+        )
     swarm_members = members(view, answering_manager(view)) if swarm_exists else None
     return ClusterState(swarm_members, consul_departure.quorum(view))

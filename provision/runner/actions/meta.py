@@ -50,8 +50,10 @@ def apply(play: PlayState, host: str, step: Step, operation: str) -> None:
     elif operation == "end_role":
         cursor.end_role(step.task)
     elif operation in ("end_batch", "end_play"):
-        for other in play.cursors.values():
+        for name, other in play.cursors.items():
             other.stop()
+            if other.failed:
+                run.failed.add(name)
         play.ended = operation == "end_play"
     elif operation == "clear_facts":
         for name in play.batch:

@@ -46,7 +46,9 @@ def run(context: TaskContext) -> Result:
     command = ["rsync", "--out-format=%i %n%L", *_options(context)]
     host = context.connection
     if delegated:
-        host = resolver.resolve(context.host, context.scope, Settings(), context.run.options)
+        # context.scope has the connection variables of the delegate.
+        scope = context.play.scope(context.host, context.task, context.extras)
+        host = resolver.resolve(context.host, scope, Settings(), context.run.options)
     if host.target.connection != "local" and context.delegate != context.host:
         command += [f"--rsh={shlex.join(_ssh(context, host.target, on_node))}"]
         become = context.connection.become

@@ -44,9 +44,9 @@ KEYWORDS = (
 
 _ALIASES: dict[str, tuple[str, ...]] = {
     "connection": ("ansible_connection",),
-    "host": ("ansible_host", "ansible_ssh_host"),
-    "port": ("ansible_port", "ansible_ssh_port"),
-    "user": ("ansible_user", "ansible_ssh_user"),
+    "host": ("ansible_ssh_host", "ansible_host"),
+    "port": ("ansible_ssh_port", "ansible_port"),
+    "user": ("ansible_ssh_user", "ansible_user"),
     "password": ("ansible_password", "ansible_ssh_password", "ansible_ssh_pass"),
     "key": ("ansible_private_key_file", "ansible_ssh_private_key_file"),
     "python": ("ansible_python_interpreter",),

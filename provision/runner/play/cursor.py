@@ -226,6 +226,7 @@ class Cursor:
 
     def stop(self) -> None:
         """End the play for this host."""
+        self.failed |= any(frame.failing for frame in self._stack) and not self.is_rescuable()
         self._stack.clear()
         self._section = len(self.sections)
         self._step = None
@@ -289,10 +290,10 @@ class Cursor:
                 _Frame(node.block, path, frame.extras, node, _BLOCK, include=frame.include)
             )
             return None
-        if not self.runs(node, frame.extras):
+        in_handler = frame.include is not None and frame.include.handler
+        if not in_handler and not self.runs(node, frame.extras):
             frame.index += 1
             return None
-        in_handler = frame.include is not None and frame.include.handler
         return Step(node, path, frame.extras, handler=in_handler)
 
     def _find_handler(self, frame: _Frame) -> Step | None:

@@ -207,6 +207,8 @@ def find_delegate(
     """
     value = task.settings.delegate_to
     name = play.run.templar.render(value, scope, at=task.at) if is_template(value) else value
+    if name == "" and is_template(value):
+        raise TaskFailed(f'Empty hostname produced from delegate_to: "{value}"', at=task.at)
     if name is None or name is OMIT or name == "":
         return None
     if not isinstance(name, str):

@@ -33,14 +33,14 @@ def _run(command: str, cwd: str | None) -> bytes:
 def pipe(request: Request) -> list[Any]:
     """Return the output of commands without trailing whitespace."""
     request.take()
-    cwd = str(request.scope.search[0]) if request.scope.search else None
+    cwd = str(request.scope.search[-1]) if request.scope.search else None
     return [_run(command, cwd).decode(errors="replace").rstrip() for command in request.texts()]
 
 
 def lines(request: Request) -> list[Any]:
     """Return the output of commands, line by line."""
     request.take()
-    cwd = str(request.scope.search[0]) if request.scope.search else None
+    cwd = str(request.scope.search[-1]) if request.scope.search else None
     output: list[Any] = []
     for command in request.texts():
         output.extend(_run(command, cwd).decode(errors="replace").splitlines())

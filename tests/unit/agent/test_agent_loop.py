@@ -170,3 +170,13 @@ def test_a_failure_only_drops_requests_of_its_own_chain(agent: RunningAgent) -> 
     for chain in (1, 2):
         assert agent.call("noisy", chain=chain)["dropped"] is True
     assert agent.call("noisy", chain=3)["result"] == {"changed": False}
+
+
+@pytest.mark.parametrize(("login", "expected"), [(0o077, 0o077), (0o002, 0o022)])
+def test_only_a_stricter_umask_is_kept(start_agent: Any, login: int, expected: int) -> None:
+    previous = os.umask(login)
+    try:
+        agent = start_agent()
+    finally:
+        os.umask(previous)
+    assert agent.call("surroundings")["result"]["umask"] == expected

@@ -63,7 +63,7 @@ def test_the_default_route_has_interface_and_address() -> None:
     node_facts = network.collect()
     default = node_facts["default_ipv4"]
     if default:
-        name = default["interface"].replace("-", "_").replace(".", "_")
+        name = default["interface"].replace("-", "_")
         assert node_facts[name]["ipv4"]["address"] == default["address"]
         assert default["gateway"]
 
@@ -196,3 +196,9 @@ def test_the_date_follows_a_changed_time_zone(monkeypatch: pytest.MonkeyPatch) -
         assert system.date_time()["date_time"]["tz_offset"] == offset
     monkeypatch.undo()
     time.tzset()
+
+
+def test_the_name_of_a_vlan_keeps_its_dot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "eth0.100").mkdir()
+    monkeypatch.setattr(network, "SYS_CLASS_NET", str(tmp_path))
+    assert "eth0.100" in network.collect()

@@ -1,4 +1,4 @@
-"""Lists of commands to run next."""
+"""Test the commands that provision suggests running next."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from provision.cli.shape_options import shape_options, up_command
         ),
     ],
 )
-def test_purposes_of_long_commands_are_on_lines_of_their_own(
+def test_a_long_command_has_its_description_on_the_next_line(
     cluster: str, lines: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with click.Context(click.Command("up"), obj=Settings(named=cluster)):

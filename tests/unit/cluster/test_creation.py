@@ -15,6 +15,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, prepare
 from provision.cluster.machine import lifecycle
 from provision.cluster.machine_lookup import find
+from provision.cluster.nodes.removal import remove
 from provision.cluster.operation import Operation
 from provision.cluster.plan import compare
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
@@ -186,3 +187,11 @@ def test_a_node_that_another_process_has_just_added_does_not_disappear(
         command(tmp_path)
     assert len(locked_paths) > 1, "the command takes no lock"
     assert "lab-node-4" in Cluster.open(tmp_path, "lab").endpoints
+
+
+def test_no_node_is_removed_from_a_stopped_cluster(tmp_path: Path) -> None:
+    cluster_of(tmp_path, 3)
+    with Operation.open(tmp_path, "lab", progress=print) as operation:
+        operation.cluster.driver = MachinesInStates({"lab-node-1": MachineState.STOPPED})
+        with pytest.raises(MachineError, match="no manager answers"):
+            remove(operation, operation.cluster.node("1"))

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.cluster.machine.create import MachineOptions, create
 from provision.cluster.servers import read_servers, require_free
 from provision.cluster.shape import Named, Shape
 from provision.errors import MachineError, UsageError
@@ -65,3 +66,13 @@ def test_a_server_of_another_cluster_is_refused(tmp_path: Path) -> None:
     require_free(ClusterStore(tmp_path, "second"), [other])
     with pytest.raises(UsageError, match="srv1 belongs to cluster 'first'"):
         require_free(ClusterStore(tmp_path, "second"), [server])
+
+
+def test_machine_create_refuses_a_server_of_another_cluster(tmp_path: Path) -> None:
+    options = {"address": "192.0.2.11"}
+    shape = Shape(nodes=0, managers=1, named=[Named("srv1", 101, "static", options=options)])
+    static_cluster(tmp_path, {}, shape, name="first")
+    with pytest.raises(UsageError, match="belongs to cluster 'first'"):
+        create(
+            tmp_path, "machines", MachineOptions("web", "static", options=options), progress=print
+        )

@@ -355,3 +355,7 @@ def test_changing_the_logging_driver_drops_its_options(earlier, later, options):
         "services: {web: {logging: {" + later + "}}}",
     ).services
     assert spec["TaskTemplate"]["LogDriver"].get("Options") == options
+
+
+def test_yes_stays_text() -> None:
+    assert container("command: [--appendonly, yes]")["Args"] == ["--appendonly", "yes"]

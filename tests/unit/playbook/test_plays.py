@@ -163,3 +163,16 @@ def test_keywords_without_a_value_are_ignored(write: Write) -> None:
     (task,) = tasks_in(play.sections[2])
     assert task.loop is None
     assert task.settings.when == ()
+
+
+def test_extra_vars_choose_the_vars_file_for_imports(write: Write) -> None:
+    for env in ("dev", "prod"):
+        write(f"{env}.yml", f"steps: {env}_steps")
+        write(f"{env}_steps.yml", f"- {{name: {env}, debug: }}")
+    path = write(
+        "site.yml",
+        "- {hosts: all, vars: {env: dev}, vars_files: ['{{ env }}.yml'],"
+        " tasks: [import_tasks: '{{ steps }}.yml']}",
+    )
+    (play,) = load_playbook(path, CATALOG, extra_vars={"env": "prod"}).plays
+    assert tasks_in(play.sections[2])[0].name == "prod"

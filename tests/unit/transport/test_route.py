@@ -169,3 +169,9 @@ def test_settings_after_an_include_belong_to_the_including_file(home: Path) -> N
     configure(home, "Include more\nUser deploy\nHost node1\n  Include more\n  Port 2222\n")
     assert route(Target("node1"))[0].where == "deploy@node1:2222"
     assert route(Target("other"))[0].where == "other@other:22"
+
+
+def test_proxy_command_gets_the_port_and_user_of_the_inventory(home: Path) -> None:
+    configure(home, "Host *\n  ProxyCommand ssh -W %h:%p %r@bastion\n")
+    (hop,) = route(Target("node1", port=2222, user="deploy"))
+    assert hop.proxy_command == "ssh -W node1:2222 deploy@bastion"

@@ -7,7 +7,7 @@
     group: consul
     mode: "0750"
 
-- name: Copy the certificate of the authority
+- name: Copy the CA certificate
   ansible.builtin.copy:
     src: "{{ consul_tls_files }}/ca.pem"
     dest: "{{ consul_tls_directory }}/ca.pem"

@@ -52,8 +52,8 @@
     url: http://127.0.0.1:8500/v1/agent/members
     headers: "{{ consul_headers }}"
     timeout: 10
-  register: consul_gossip
-  until: consul_gossip is success
+  register: consul_first_server_members
+  until: consul_first_server_members is success
   retries: "{{ consul_wait | int * 5 }}"
   delay: "{{ 0.2 }}"
   run_once: true
@@ -72,7 +72,7 @@
   delay: 1
   changed_when: true
   loop: >-
-    {{ ansible_play_hosts | difference(consul_gossip.json
+    {{ ansible_play_hosts | difference(consul_first_server_members.json
        | selectattr('Status', 'equalto', 1) | map(attribute='Name') | list) }}
   run_once: true
 

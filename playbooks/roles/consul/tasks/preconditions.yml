@@ -48,5 +48,6 @@
     fail_msg: >-
       Enabling TLS and ACLs would lock out the nodes that this run does not reach:
       {{ consul_nodes | difference(ansible_play_hosts) | join(', ') }}. Nothing was changed.
+      Run the same command on all nodes when they are reachable.
     quiet: true
   run_once: true

@@ -20,7 +20,7 @@
     owner: root
     group: root
     mode: "0600"
-  when: docker_whole_environment | length > 0
+  when: docker_effective_environment | length > 0
   diff: false
   register: docker_environment_written
 
@@ -49,4 +49,4 @@
   ansible.builtin.file:
     path: /etc/docker/environment
     state: absent
-  when: docker_whole_environment | length == 0
+  when: docker_effective_environment | length == 0

@@ -26,7 +26,7 @@ docker_configuration:
 # Drop-in files for Docker's systemd units.
 docker_unit_additions:
   - {unit: docker.socket, name: tls, wanted: "{{ docker_tls | bool }}"}
-  - {unit: docker.service, name: environment, wanted: "{{ docker_whole_environment | length > 0 }}"}
+  - {unit: docker.service, name: environment, wanted: "{{ docker_effective_environment | length > 0 }}"}
 
 # Until Docker is installed, it is unknown whether it supports a cluster store.
 docker_uses_cluster_store: "{{ docker_cluster_store | length > 0 and docker_installed_version != '0' }}"
@@ -43,7 +43,7 @@ docker_no_proxy: >-
 # Docker reads the token for the cluster store from its environment. The role consul creates it, with write access to
 # the keys below docker/.
 docker_store_token: "{{ (consul_acl_seed | default('') ~ ' cluster-store') | hash('sha256') | to_uuid }}"
-docker_whole_environment: >-
+docker_effective_environment: >-
   {{ docker_proxies
      | combine({'NO_PROXY': docker_no_proxy} if docker_proxies | select('match', '(?i)https?_proxy') else {})
      | combine({'CONSUL_HTTP_TOKEN': docker_store_token}

@@ -139,3 +139,9 @@ def test_a_shared_namespace_is_compared_by_id(fake):
     fake.answers["GET", "/containers/vpn/json"] = (200, {"Id": "2"})
     container = {"Id": "1", "Name": "/c", **inspected(network_mode="container:2")}
     assert planned_actions(fake, "c", container, network_mode="container:vpn") == []
+
+
+def test_rw_is_the_default_mode_of_a_volume() -> None:
+    container = {"Config": {}, "HostConfig": {"Binds": ["/a:/b:rw"]}}
+    assert differences(container, arguments(volumes=["/a:/b"]), {}) == {}
+    assert differences(container, arguments(volumes=["/a:/b:ro"]), {}) != {}

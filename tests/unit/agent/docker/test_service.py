@@ -231,7 +231,7 @@ def test_resolving_an_image_sends_credentials_without_reporting_them(fake, docke
     fake.answers["GET", "/distribution/reg:1/app:2/json"] = (401, {"message": "denied"})
     engine = Engine(fake.host)
     with pytest.raises(ModuleFailed, match="denied") as failure:
-        with_digest(engine, "reg:1/app:2")
+        with_digest(engine, "reg:1/app:2", login_header("reg:1/app:2"))
     header = fake.last_headers["X-Registry-Auth"]
     assert header == login_header("reg:1/app")["X-Registry-Auth"]
     report = str((failure.value.message, failure.value.result, engine.calls))

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker import convergence
+from provision.agent.docker.registries import Credentials
 from provision.agent.docker.stack import StackChange
 from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
@@ -70,3 +71,23 @@ def test_changes_are_shown_before_the_progress_of_tasks(
 def test_a_refused_change_is_not_reported(fake: FakeEngine) -> None:
     fake.answers["POST", "/services/create"] = (400, {"message": "bad port"})
     assert deploy(fake) == ["cannot create service st_web: bad port"]
+
+
+def test_an_empty_name_removes_no_stack(fake: FakeEngine) -> None:
+    task = ModuleTask(SPEC.validate({"name": "", "state": "absent"}))
+    with pytest.raises(ModuleFailed, match="name is empty"):
+        StackChange(task, Engine(fake.host)).absent()
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+def test_a_stack_sends_credentials_only_with_registry_auth(
+    fake: FakeEngine, docker_config: Path, allowed: bool
+) -> None:
+    Credentials(str(docker_config)).store("reg:1", {"username": "u", "password": "secret"})
+    fake.answers["GET", "/distribution/reg:1/app:2/json"] = (401, {"message": "denied"})
+    service = {**SERVICE, "TaskTemplate": {"ContainerSpec": {"Image": "reg:1/app:2"}}}
+    options = {"resolve_image": "always", "with_registry_auth": allowed}
+    task = ModuleTask(SPEC.validate({"name": "st", "services": [service], **options}))
+    with pytest.raises(ModuleFailed, match="denied"):
+        StackChange(task, Engine(fake.host)).present()
+    assert ("X-Registry-Auth" in fake.last_headers) == allowed

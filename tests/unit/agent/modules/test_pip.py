@@ -81,3 +81,7 @@ def test_invalid_arguments_are_refused(call: Any, args: dict[str, Any], error: s
 
 def test_specifiers_that_were_split_at_commas_are_rejoined() -> None:
     assert pip.join_specifiers(["a>=1", "<2", "b", "c[x]", "!=3"]) == ["a>=1,<2", "b", "c[x],!=3"]
+
+
+def test_pip_accepts_an_empty_list(call: Any) -> None:
+    assert not call("pip", executable="/bin/false", name=[])["changed"]

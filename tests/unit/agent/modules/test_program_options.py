@@ -9,7 +9,7 @@ import pytest
 
 from provision.agent import apt_plan, selinux, systemd
 from provision.agent.modules import apt, apt_repository
-from provision.agent.task import ModuleTask
+from provision.agent.task import Completed, ModuleTask
 
 
 @pytest.fixture
@@ -93,3 +93,10 @@ def test_sysctl_reloads_a_value_that_only_the_file_has(call: Any, tmp_path: Path
         file.write_text(f"kernel.ostype={value}\n")
         args = {"name": "kernel.ostype", "value": value, "sysctl_file": str(file)}
         assert call("sysctl", check=True, **args)["changed"] is differs
+
+
+def test_an_init_script_can_be_enabled(monkeypatch: pytest.MonkeyPatch) -> None:
+    status = {"LoadState": "loaded", "UnitFileState": "generated"}
+    monkeypatch.setattr(systemd.Systemd, "show", lambda *_: status)
+    monkeypatch.setattr(systemd.Systemd, "control", lambda *_: Completed(1, "disabled\n", ""))
+    assert systemd.converge(ModuleTask({}, check=True), "a", None, True)["changed"]

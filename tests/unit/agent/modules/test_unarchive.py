@@ -172,3 +172,10 @@ def test_a_zip_archive_can_begin_with_a_script(call: Any, tmp_path: Path) -> Non
         archive.writestr("Main.class", "")
     unpack(call, tmp_path, b"#!/bin/sh\n" + jar.getvalue())
     assert [path.name for path in tmp_path.iterdir()] == ["Main.class"]
+
+
+def test_a_leading_dot_counts_as_a_stripped_component(call: Any, tmp_path: Path) -> None:
+    data = tar([("./README", b"a"), ("./bin/x", b"b")])
+    unpack(call, tmp_path, data, extra_opts=["--strip-components=1"])
+    assert (tmp_path / "README").exists()
+    assert (tmp_path / "bin/x").exists()

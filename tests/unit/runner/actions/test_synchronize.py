@@ -16,3 +16,15 @@ def test_a_remote_path_with_a_colon_is_on_the_host() -> None:
 def test_synchronize_refuses_an_empty_destination(project: Project) -> None:
     (result,) = project.tasks("- synchronize: {src: a, dest: ''}", "a", check=True).results("a")
     assert result["msg"] == "src and dest must not be empty"
+
+
+def test_a_delegated_synchronize_copies_to_the_tasks_host(project: Project) -> None:
+    rsync = project.write("bin/rsync", '#!/bin/sh\necho "$@"\n')
+    rsync.chmod(0o755)
+    tasks = f"""
+        - synchronize: {{src: /from/, dest: /to}}
+          delegate_to: localhost
+          environment: {{PATH: {rsync.parent}}}
+    """
+    (result,) = project.tasks(tasks, "a").results("a")
+    assert result["cmd"].endswith(" /from/ a:/to")

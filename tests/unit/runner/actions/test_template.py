@@ -54,3 +54,11 @@ def test_an_error_in_a_template_names_its_line(project: Project) -> None:
     result = run.results("a")[0]
     assert "missing_one" in result["msg"]
     assert result["location"].endswith("templates/t.j2:2")
+
+
+def test_each_template_includes_the_file_next_to_it(project: Project, tmp_path: Path) -> None:
+    for name in ("one", "two"):
+        project.write(f"{name}/main.j2", "{% include 'part.j2' %}")
+        project.write(f"{name}/part.j2", name)
+        project.tasks(f"- template: {{src: {name}/main.j2, dest: {tmp_path}/out}}", hosts="a")
+        assert (tmp_path / "out").read_text() == name

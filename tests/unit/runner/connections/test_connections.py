@@ -104,3 +104,10 @@ def test_invalid_connection_settings_are_refused(
 )
 def test_ssh_arguments_are_parsed(text: str, field: str, value: Any) -> None:
     assert getattr(ssh_arguments.parse(text, "v"), field) == value
+
+
+def test_variables_for_ssh_override_the_general_ones() -> None:
+    general = {"ansible_host": "a", "ansible_port": 1, "ansible_user": "ann"}
+    for_ssh = {"ansible_ssh_host": "b", "ansible_ssh_port": 2, "ansible_ssh_user": "bob"}
+    target = connection({**general, **for_ssh}).target
+    assert (target.address, target.port, target.user) == ("b", 2, "bob")

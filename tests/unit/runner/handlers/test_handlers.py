@@ -199,3 +199,14 @@ def test_a_trace_names_modules_and_the_start_of_handlers(project: Project) -> No
         "META: triggered running handlers for a",
         "<a> EXEC stat",
     ]
+
+
+def test_tags_do_not_skip_the_tasks_that_a_handler_includes(project: Project) -> None:
+    project.write("restart.yml", "- debug: {msg: restarted}")
+    play = """
+        - hosts: a
+          gather_facts: false
+          tasks: [{debug: {msg: changed}, changed_when: true, notify: restart, tags: config}]
+          handlers: [{name: restart, include_tasks: restart.yml}]
+    """
+    assert project.play(play, tags=["config"]).messages("a") == ["changed", "restarted"]

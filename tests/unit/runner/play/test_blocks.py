@@ -176,3 +176,9 @@ def test_invalid_templates_in_keywords_fail_the_host(project: Project) -> None:
 def test_an_invalid_throttle_ends_the_run(project: Project) -> None:
     with pytest.raises(ProvisionError, match="throttle"):
         project.tasks("- command: 'false'\n  throttle: '{{ nothing }}'")
+
+
+def test_ending_the_play_in_always_keeps_the_failure(project: Project) -> None:
+    for operation in ("end_host", "end_batch", "end_play"):
+        tasks = f"- {{block: [fail: {{}}], always: [meta: {operation}]}}"
+        assert project.tasks(tasks, "a").exit_code == 2

@@ -35,3 +35,8 @@ def test_an_undefined_limit_of_open_files_fails_only_modules(project: Project) -
     assert debug["msg"] == "hi" and not unlimited.get("failed")
     assert "'later' is undefined" in single["msg"]
     assert ["'later' is undefined" in item["msg"] for item in loop["results"]] == [True, True]
+
+
+def test_a_delegate_that_renders_to_empty_text_fails(project: Project) -> None:
+    (result,) = project.tasks("""- {ping: {}, delegate_to: "{{ '' }}"}""", "a").results("a")
+    assert "Empty hostname" in result["msg"]

@@ -242,3 +242,18 @@ def test_an_error_in_vars_files_ends_a_play_without_tasks(project: Project) -> N
     project.write("v.yml", "{ }}")
     with pytest.raises(DataError, match="YAML parsing failed"):
         project.play("[{hosts: a, gather_facts: false, vars_files: [v.yml]}]")
+
+
+def test_plays_use_only_the_group_vars_next_to_their_file(project: Project) -> None:
+    for own, other in (("a", "b"), ("b", "a")):
+        project.write(f"{own}/group_vars/all.yml", f"{own}: 1")
+        task = f"assert: {{that: [{own} is defined, {other} is undefined]}}"
+        project.write(f"{own}/p.yml", f"- {{hosts: all, gather_facts: no, tasks: [{task}]}}")
+    assert project.play("[import_playbook: a/p.yml, import_playbook: b/p.yml]").exit_code == 0
+
+
+def test_commands_of_lookups_in_roles_run_next_to_the_playbook(project: Project) -> None:
+    project.write(
+        "roles/web/tasks/main.yml", """- debug: {msg: "{{ lookup('pipe', 'ls -d r*') }}"}"""
+    )
+    assert project.play("- {hosts: a, gather_facts: no, roles: [web]}").messages("a") == ["roles"]
