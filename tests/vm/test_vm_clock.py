@@ -33,9 +33,20 @@ def test_commands_work_and_verify_reports_the_clock(cluster: Cluster, skew: str)
         assert result.returncode == 2, result.stdout
         assert f"{node} has a clock that differs by" in result.stdout
     finally:
-        # systemd-timesyncd never sets the clock to a time before this file's modification time.
-        remove_saved_time = "rm -f /var/lib/systemd/timesync/clock"
-        cluster.ssh(
-            node, f"{remove_saved_time}; date -s @{time.time()}; systemctl start systemd-timesyncd"
-        )
+        restore_clock(cluster, node)
     cluster.provision("verify")
+
+
+def restore_clock(cluster: Cluster, node: str) -> None:
+    """Set a node's clock. The time is sent after the login, which can take several seconds."""
+    # systemd-timesyncd never sets the clock to a time before its file's modification time.
+    script = (
+        "rm -f /var/lib/systemd/timesync/clock; echo; read now; "
+        "date -s @$now && systemctl start systemd-timesyncd"
+    )
+    command = ["ssh", "-F", str(cluster.directory / "ssh_config"), node, script]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as ssh:
+        assert ssh.stdout is not None
+        ssh.stdout.readline()
+        ssh.communicate(f"{time.time()}\n".encode())
+    assert ssh.returncode == 0
