@@ -95,7 +95,7 @@ class Cluster:
             driver=driver_of(shape, state.driver, state.driver_options),
             driver_options=state.driver_options,
             subnet=state.subnet,
-            endpoints={name: record.endpoint for name, record in state.machines.items()},
+            endpoints=_endpoints(state),
         )
 
     @classmethod
@@ -132,7 +132,7 @@ class Cluster:
             driver=driver,
             driver_options=options,
             subnet=shape.subnet or (state.subnet if state else None),
-            endpoints={n: r.endpoint for n, r in state.machines.items()} if state else {},
+            endpoints=_endpoints(state) if state else {},
         )
 
     @property
@@ -373,3 +373,9 @@ def call_module(
     """
     request = Request(module, args, timeout=timeout)
     return sessions.get(machine, Become()).call(request).result
+
+
+def _endpoints(state: ClusterState) -> dict[str, Endpoint]:
+    """Return the endpoints in the order of the nodes. The state lists them as they booted."""
+    records = sorted(state.machines.items(), key=lambda item: item[1].spec.index)
+    return {name: record.endpoint for name, record in records}

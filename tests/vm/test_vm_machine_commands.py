@@ -107,7 +107,7 @@ def test_regenerate_certs_replaces_only_the_certificate_of_that_machine(
 def test_provision_and_upgrade_change_nothing(cli: MachineCli, machine: str) -> None:
     assert changes(cli.machine("provision", machine)) == 0
     version = cli.machine("version", machine)
-    assert f"{machine} : ok=" in cli.machine("upgrade", machine)
+    assert changes(cli.machine("upgrade", machine)) == 0
     assert cli.machine("version", machine) == version
 
 

@@ -14,7 +14,7 @@ from provision.cluster.bootstrap import bootstrap
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, prepare
 from provision.cluster.machine import lifecycle
-from provision.cluster.machine_lookup import find
+from provision.cluster.machine_lookup import all_machines, find
 from provision.cluster.nodes.removal import remove
 from provision.cluster.operation import Operation
 from provision.cluster.plan import compare
@@ -195,3 +195,10 @@ def test_no_node_is_removed_from_a_stopped_cluster(tmp_path: Path) -> None:
         operation.cluster.driver = MachinesInStates({"lab-node-1": MachineState.STOPPED})
         with pytest.raises(MachineError, match="no manager answers"):
             remove(operation, operation.cluster.node("1"))
+
+
+def test_machines_are_listed_by_number_in_whichever_order_they_booted(tmp_path: Path) -> None:
+    cluster = cluster_of(tmp_path, 10)
+    names = list(cluster.endpoints)
+    static_cluster(tmp_path, dict(reversed(cluster.endpoints.items())), cluster.shape)
+    assert [machine.name for machine in all_machines(tmp_path)] == names
