@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 # Escape sequences in a node's output could change the title, colors or text of our terminal.
-_ESCAPES = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])")
+_ESCAPES = r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])"
 
 # Control characters, invisible characters, and characters that change the direction of text. They
 # can make a line look like another one.
 # https://www.unicode.org/reports/tr36/#Bidirectional_Text_Spoofing
-_CONTROL = re.compile(
+_CONTROL = (
     "[\x00-\x08\x0b-\x1f\x7f-\x9f"
     "\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180e\u200b\u200e\u200f\u2028-\u202e"
     "\u2060-\u206f\u3164\ufeff\uffa0\ufff0-\ufffb\U0001bca0-\U0001bca3\U0001d173-\U0001d17a"
@@ -24,8 +24,8 @@ def clean(text: str) -> str:
     """Remove escape sequences, and replace control, invisible and invalid characters."""
     if text.isprintable():
         return text
-    text = _ESCAPES.sub("", text.replace("\r\n", "\n"))
-    text = _CONTROL.sub("\N{REPLACEMENT CHARACTER}", text)
+    text = re.sub(_ESCAPES, "", text.replace("\r\n", "\n"))
+    text = re.sub(_CONTROL, "\N{REPLACEMENT CHARACTER}", text)
     return text.encode("utf-8", "replace").decode("utf-8")
 
 

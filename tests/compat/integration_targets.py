@@ -124,7 +124,7 @@ def main() -> int:
 def _download(folder: Path) -> Path:
     """Unpack the source distribution of the installed ansible-core, and return its tests."""
     version = ansible_venv.version().split()[-1]
-    pip = [str(ansible_venv.program("python")), "-m", "pip", "--quiet", "download", "--no-deps"]
+    pip = [sys.executable, "-m", "pip", "--quiet", "download", "--no-deps"]
     package = ["--no-binary", "ansible-core", f"ansible-core=={version}"]
     subprocess.run([*pip, *package, "--dest", str(folder)], check=True)
     (archive,) = folder.glob("*.tar.gz")
