@@ -180,7 +180,7 @@ class _Loader(_BoundedLoader):
 
 
 class _ComposeLoader(_Loader):
-    """Read ``53:53`` and ``yes`` as text, as Docker does. YAML 1.1 has a number and a boolean."""
+    """Read ``53:53`` and ``yes`` as text, as Docker does, and not as a number and a boolean."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
         if node.tag.endswith((":int", ":float")) and ":" in node.value:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+# These patterns are compiled on first use, because most commands do not need them.
+
 # Escape sequences in a node's output could change the title, colors or text of our terminal.
 _ESCAPES = r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])"
 

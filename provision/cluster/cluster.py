@@ -376,6 +376,6 @@ def call_module(
 
 
 def _endpoints(state: ClusterState) -> dict[str, Endpoint]:
-    """Return the endpoints in the order of the nodes. The state lists them as they booted."""
+    """Return the endpoints sorted by node number. The state lists them in boot order."""
     records = sorted(state.machines.items(), key=lambda item: item[1].spec.index)
     return {name: record.endpoint for name, record in records}

@@ -173,13 +173,12 @@ class Inventory:
             add()
 
     def load_adjacent(self, directory: Path) -> None:
-        """Use the group_vars and host_vars next to a playbook, instead of those of the last one.
+        """Use the group_vars and host_vars next to a playbook. They override the inventory's.
 
-        They override the inventory's.
+        They also replace those of the previous playbook.
         """
-        if [folder.folder.absolute() for folder in self._playbook_folders] != [
-            directory.absolute()
-        ]:
+        current_folders = [folder.folder.absolute() for folder in self._playbook_folders]
+        if current_folders != [directory.absolute()]:
             self._playbook_folders = [VariableFolder(directory, self.vault)]
             self._variables.clear()
 

@@ -2,8 +2,8 @@
 
 Events contain no secrets: ``Censor`` removes them.
 
-Subscribers share an event and must not change it. The classes are not frozen, because ``dataclass``
-compiles every method at every start, and all its methods together would take 12 ms.
+Subscribers share an event and must not change it. The classes are not frozen and have no ``__eq__``
+or ``__repr__``, because ``dataclass`` would compile these methods at every start.
 """
 
 from __future__ import annotations

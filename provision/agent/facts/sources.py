@@ -13,7 +13,7 @@ from provision.agent.process import which
 def read_text(path: str, default: str = "") -> str:
     """Return the file's content without surrounding whitespace."""
     try:
-        with open(path, "rb", buffering=0) as file:  # twice as fast as text mode
+        with open(path, "rb", buffering=0) as file:  # text mode is slower for small files
             return file.read().decode("utf-8", "replace").strip()
     except OSError:
         return default

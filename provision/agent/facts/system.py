@@ -142,6 +142,7 @@ def ssh_host_keys() -> Dict[str, Any]:
 
 
 def date_time() -> Dict[str, Any]:
+    # Importing datetime would add 3 ms to the start of every agent.
     time.tzset()  # the time zone may have changed since the agent started
     epoch, microseconds = divmod(time.time_ns() // 1000, 1_000_000)
     now, utc = time.localtime(epoch), time.gmtime(epoch)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import COLLECTION, CONNECTION, with_engine
+from provision.agent.docker.connection import COLLECTION, CONNECTION, text_values, with_engine
 from provision.agent.engine_api import Engine, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
@@ -73,8 +73,8 @@ def _present(
         body = {
             "Name": task.args["volume_name"],
             "Driver": task.args["driver"],
-            "DriverOpts": _texts(task.args["driver_options"]),
-            "Labels": _texts(task.args["labels"]),
+            "DriverOpts": text_values(task.args["driver_options"]),
+            "Labels": text_values(task.args["labels"]),
         }
         engine.post("/volumes/create", body)
     result = _result(task, changed, engine.find(path))
@@ -88,15 +88,11 @@ def _differences(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
     if volume["Driver"] != args["driver"]:
         differences["driver"] = (volume["Driver"], args["driver"])
     for param, key in (("driver_options", "Options"), ("labels", "Labels")):
-        requested = _texts(args[param])
+        requested = text_values(args[param])
         current = {name: (volume.get(key) or {}).get(name) for name in requested}
         if current != requested:
             differences[param] = (current, requested)
     return differences
-
-
-def _texts(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
-    return {str(key): str(value) for key, value in (mapping or {}).items()}
 
 
 def _result(

@@ -18,7 +18,9 @@ def env(request: Request) -> list[Any]:
     return [os.environ.get(name, default) for name in request.texts()]
 
 
-def _run(command: str, cwd: str | None) -> bytes:
+def _run(command: str, request: Request) -> bytes:
+    """Run a command in the playbook's folder, which is the last one of the search path."""
+    cwd = request.scope.search[-1] if request.scope.search else None
     process = subprocess.run(  # nosec B602 # the purpose of the lookup `pipe`
         command, shell=True, capture_output=True, cwd=cwd, check=False
     )
@@ -33,17 +35,15 @@ def _run(command: str, cwd: str | None) -> bytes:
 def pipe(request: Request) -> list[Any]:
     """Return the output of commands without trailing whitespace."""
     request.take()
-    cwd = str(request.scope.search[-1]) if request.scope.search else None
-    return [_run(command, cwd).decode(errors="replace").rstrip() for command in request.texts()]
+    return [_run(command, request).decode(errors="replace").rstrip() for command in request.texts()]
 
 
 def lines(request: Request) -> list[Any]:
     """Return the output of commands, line by line."""
     request.take()
-    cwd = str(request.scope.search[-1]) if request.scope.search else None
     output: list[Any] = []
     for command in request.texts():
-        output.extend(_run(command, cwd).decode(errors="replace").splitlines())
+        output.extend(_run(command, request).decode(errors="replace").splitlines())
     return output
 
 
