@@ -1,0 +1,31 @@
+"""Repeat something until the time is up."""
+
+import time
+
+import pytest
+
+from provision.waiting import attempts
+
+
+@pytest.fixture(autouse=True)
+def clock(monkeypatch):
+    """Replace the clock with one that only ``time.sleep`` advances."""
+    pauses = []
+    monkeypatch.setattr(time, "sleep", pauses.append)
+    monkeypatch.setattr(time, "monotonic", lambda: sum(pauses))
+
+
+def test_no_time_allows_one_attempt():
+    assert list(attempts(0)) == [0]
+
+
+def test_the_last_attempt_begins_after_the_timeout():
+    assert list(attempts(5, 2)) == [0, 2, 4, 6]
+
+
+def test_a_slow_attempt_is_followed_by_another():
+    starts = []
+    for elapsed in attempts(5, 1):
+        starts.append(elapsed)
+        time.sleep(30)
+    assert starts == [0, 31]
