@@ -9,7 +9,7 @@ PROVISION := $(VENV)/bin/provision
 LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quiet --no-header --no-emit-index-url \
 	--generate-hashes --universal --python-version 3.11
 # Unit tests that start few or no processes.
-FAST_TESTS := $(addprefix tests/unit/,cli compose inventory playbook report templating verify)
+FAST_TESTS := $(addprefix tests/unit/,access cli compose inventory playbook report templating verify)
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from provision.access.swarm import swarm_of
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.images.probe import build_probe_image
@@ -27,7 +29,7 @@ from provision.terminal import quantity
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, formation, swarm
-from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import Check
 
 SETTLE_TIMEOUT = 60.0
 """Seconds to wait for the checks of a new cluster to pass. Elections and gossip take time."""
@@ -178,7 +180,7 @@ def _note_first_bootstrap(context: BootstrapContext) -> bool:
 
     def is_outside_swarm(node: Node) -> bool:
         with suppress(NoAnswer):
-            return swarm.swarm_of(view, node).get("LocalNodeState") == "inactive"
+            return swarm_of(view, node).get("LocalNodeState") == "inactive"
         return False
 
     if not context.is_new or not all(map(is_outside_swarm, view.managers)):

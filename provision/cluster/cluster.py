@@ -11,6 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from provision.access.agent_nodes import AgentNodes, UnreachableNodes
+from provision.access.consul_tokens import ConsulTokens
+from provision.access.view import ClusterView, Node
 from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
 from provision.cluster.releases import declare
 from provision.cluster.shape import Shape
@@ -22,9 +25,6 @@ from provision.machines.state import check_types
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
 from provision.transport.target import Become, Target
-from provision.verify.checks.base import ClusterView, Node
-from provision.verify.consul_tokens import ConsulTokens
-from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory

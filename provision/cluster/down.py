@@ -7,6 +7,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.creation import on_each_machine
 from provision.cluster.docker_context import remove_context
@@ -14,7 +16,6 @@ from provision.cluster.machine_lookup import ClusterMachine
 from provision.cluster.operation import data_directory
 from provision.cluster.project_links import unlinked
 from provision.cluster.shape import Shape
-from provision.cluster.swarm.members import answering_manager, members
 from provision.errors import MachineError, UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import Driver, Progress
@@ -22,8 +23,6 @@ from provision.machines.registry import driver_names, get_driver
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
 
 
 def down(

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import Operation
 from provision.errors import MachineError, UsageError
@@ -13,7 +14,6 @@ from provision.located import dump_data, plain_yaml
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, monitoring, swarm
-from provision.verify.checks.base import NoAnswer, Node
 from provision.verify.checks.monitoring import Alert
 
 SETTLE_TIMEOUT = 120.0

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, ClassVar, Self
 
 from provision import deprecation
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster import consul_tls
 from provision.cluster.cluster import Cluster, call_module, target
 from provision.cluster.playbooks import run_playbooks
@@ -17,7 +18,7 @@ from provision.errors import MachineError
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, swarm
-from provision.verify.checks.base import Check, ClusterView, NoAnswer, Node
+from provision.verify.checks.base import Check
 
 SETTLE_TIMEOUT = 90.0
 """Seconds that each check may take to pass after a change."""

@@ -8,13 +8,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent import kernel
 from provision.cluster.cluster import Cluster
 from provision.machines.driver import Progress
 from provision.machines.host import Diagnosis, kernel_features
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
 
 Lacking = Mapping[tuple[kernel.Feature, ...], Sequence[str]]
 """Maps each set of missing kernel features to the names of the nodes that lack them."""

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.cluster import Cluster, NoSuchCluster
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named
 from provision.errors import DataError, MachineError, UsageError
@@ -18,7 +19,6 @@ from provision.machines.store import ClusterStore
 from provision.terminal import clean
 from provision.threads import ThreadPool
 from provision.transport.route import DEFAULT_KEYS
-from provision.verify.checks.base import ClusterView, Finding, Node
 
 _DESTINATION = re.compile(r"(?:(?P<user>[\w.][\w.-]*)@)?(?P<host>[\w][\w.-]*)(?::(?P<port>\d+))?")
 _NAMED_DESTINATION = re.compile(rf"(?P<name>\w[\w-]*)={_DESTINATION.pattern}")

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from provision import deprecation
+from provision.access.view import Node
 from provision.errors import UsageError
 from provision.machines.driver import MachineSpec
 from provision.terminal import quantity
-from provision.verify.checks.base import Node
 
 DEFAULT_NODES = 3
 

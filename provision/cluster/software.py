@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.upgrade_path import VERSION, numbers
 from provision.resources import resource
 from provision.terminal import clean
-from provision.verify.checks.base import ClusterView, Finding, Node
 
 # The roles write the reason for a fallback to these files before they install Debian's package.
 SURVEY_SCRIPT = """

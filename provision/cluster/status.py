@@ -11,6 +11,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls, docker_tls, versions
 from provision.cluster.cluster import Cluster
 from provision.cluster.sharing import origin as origins
@@ -21,21 +23,13 @@ from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, consul_api, overlay, services, swarm
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks import versions as version_checks
-from provision.verify.checks.base import (
-    CLUSTER,
-    Check,
-    ClusterView,
-    Finding,
-    NoAnswer,
-    Node,
-)
+from provision.verify.checks.base import Check
 from provision.verify.checks.formation import (
     PART_NAMES,
     forming_step,
     is_consul_unformed,
     not_formed,
 )
-from provision.verify.nodes import UnreachableNodes
 
 MISSING, SILENT = "not installed", "no answer"
 """Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` when the version is unknown."""

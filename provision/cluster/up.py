@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from provision import deprecation
+from provision.access.swarm import swarm_of
+from provision.access.view import NoAnswer, Node
 from provision.cluster import consul_tls, docker_tls, old_up, preflight, versions, without_consul
 from provision.cluster.cluster import Cluster, declared_shape
 from provision.cluster.creation import create_missing, prepare
@@ -32,9 +34,7 @@ from provision.machines.store import ClusterState, ClusterStore
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import NoAnswer, Node
 from provision.verify.checks.formation import is_consul_unformed
-from provision.verify.checks.swarm import swarm_of
 
 
 @dataclass(slots=True)

@@ -9,6 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import Finding
 from provision.cluster.cluster import Cluster
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.status import (
@@ -20,8 +22,6 @@ from provision.cluster.status import (
     note_stopped,
 )
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import Finding
-from provision.verify.nodes import UnreachableNodes
 
 if TYPE_CHECKING:
     from provision.verify.results import CheckResult

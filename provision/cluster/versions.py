@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from provision import deprecation
+from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.software import Software, is_consul_unused, survey
 from provision.cluster.upgrade_path import (
@@ -22,14 +23,13 @@ from provision.cluster.upgrade_path import (
     require_valid,
     upgrade_command,
 )
-from provision.cluster.whole_file import replacing
 from provision.errors import DataError, Location, UsageError
 from provision.located import dump_data, plain_yaml
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
-from provision.verify.checks.base import Node
 from provision.verify.checks.versions import consul_versions
+from provision.whole_file import replacing
 
 CONSUL = "consul_remembered"
 """A mapping with ``version`` and ``source``, and optionally ``release_url``, ``file``, ``fallback``

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from provision.access.view import Finding, Node
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError
 from provision.transport.session import Sessions
-from provision.verify.checks.base import Finding, Node
 
 _DEPENDENT_SWITCHES = ("consul_dns", "consul_services")
 

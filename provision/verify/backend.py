@@ -7,9 +7,9 @@ from typing import Any
 
 from testinfra.backend.base import BaseBackend
 
+from provision.access.view import UNREACHABLE, ClusterView
 from provision.deprecation import warn
 from provision.errors import Unreachable
-from provision.verify.checks.base import UNREACHABLE, ClusterView
 
 
 class NodeBackend(BaseBackend):  # type: ignore[misc]

@@ -10,10 +10,9 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Self
 
-from provision.deprecation import keywords, warn
-from provision.verify.checks.base import (
+from provision.access.consul_tokens import ConsulTokens
+from provision.access.view import (
     HTTP_TIMEOUT,
-    Check,
     ClusterView,
     Finding,
     HttpRequest,
@@ -21,7 +20,8 @@ from provision.verify.checks.base import (
     Node,
     Nodes,
 )
-from provision.verify.consul_tokens import ConsulTokens
+from provision.deprecation import keywords, warn
+from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.results import CheckResult
 

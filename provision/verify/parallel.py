@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from provision.verify.checks.base import Check, ClusterView, Finding
+from provision.access.view import ClusterView, Finding
+from provision.verify.checks.base import Check
 
 CHECKS_AT_ONCE = 8
 NODES_AT_ONCE = 16

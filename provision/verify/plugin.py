@@ -14,9 +14,10 @@ from typing import Any
 import pytest
 from testinfra.host import Host
 
+from provision.access.view import ClusterView, Finding
 from provision.deprecation import warn
 from provision.verify.backend import NodeBackend
-from provision.verify.checks.base import Check, ClusterView, Finding
+from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
 from provision.verify.results import CheckResult, area_of, result_of_import, result_of_test

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from provision.access.view import ClusterView, Finding
 from provision.errors import UsageError
 from provision.verify import plugin as fixtures
-from provision.verify.checks.base import ClusterView, Finding
 from provision.verify.deprecated import Plan, proof
 from provision.verify.plugin import SUITE, VerifyPlugin
 from provision.verify.results import CheckResult

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from provision.access.swarm import answering_manager
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding
 from provision.verify.checks.workload import Workload
@@ -118,7 +119,7 @@ def _findings(soak: SoakCluster, state: State) -> list[Finding]:
 
 
 def _services(view: ClusterView, state: State) -> Iterator[Finding]:
-    manager = swarm.answering_manager(view)
+    manager = answering_manager(view)
     for service in state.services:
         workload = Workload(stack.service_name(service), service.replicas)
         spec = view.engine(manager, f"read service {workload.name}").get(

@@ -16,11 +16,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+from provision.access.consul_tokens import ConsulTokens
 from provision.located import plain_yaml
 from provision.machines import ssh_files
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
-from provision.verify.consul_tokens import ConsulTokens
 from tests.stored.recordings import (
     CLUSTER,
     DATA,

@@ -13,13 +13,13 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
+from provision.access.consul_tokens import ConsulTokens
+from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul_tls import files_of
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import CONSUL_PORT
 from provision.machines.installing import how_to_install
-from provision.verify.checks.base import Node
-from provision.verify.consul_tokens import ConsulTokens
 
 HTTP_PORT = 8500
 """The port on the loopback interface of every node."""

@@ -11,13 +11,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.access import find, ssh
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
-from provision.cluster.whole_file import replacing
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
-from provision.verify.checks.base import Node
+from provision.whole_file import replacing
 
 _URL = f"{consul_api.API}/v1/snapshot"
 

@@ -6,11 +6,11 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from provision.access.view import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation, data_directory
 from provision.cluster.quorum import Quorum
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 
 REMOVAL_TIMEOUT = 90.0
 """Seconds to wait for the other nodes to drop their entries for a node that has left."""

@@ -10,10 +10,10 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from provision.access.view import UNREACHABLE, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, data_directory
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import UNREACHABLE, Node
 
 # A server keeps its raft log in raft.db (BoltDB) or in a write-ahead log in raft/wal/, which is
 # the default of current releases. Upgraded servers keep raft.db, so one cluster can have both.

@@ -8,6 +8,7 @@ import time
 from collections.abc import Mapping
 from datetime import UTC, datetime
 
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster import versions as record
 from provision.cluster.consul import backup
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
@@ -15,7 +16,6 @@ from provision.cluster.software import Software, is_consul_unused
 from provision.cluster.upgrade_path import numbers, require_supported, require_valid
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
 from provision.verify.checks.versions import consul_version
 
 _STAGED_PROGRAM = "/usr/local/lib/consul-file/consul"

@@ -9,11 +9,12 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError
 from provision.report.record import Measurement
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import Check
 
 POLL_INTERVAL = 0.05
 """Seconds between two attempts to observe a condition. Each attempt takes a round trip or more."""

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.drills.drill import DrillRun
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
 
 FindLeader = Callable[[ClusterView, Node], Node | None]
 """Return the leader that a node follows, or None if the node has no leader or does not answer."""

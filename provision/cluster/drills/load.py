@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from provision.access.swarm import answering_manager, swarm_of
+from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.drills.writers import Writers
 from provision.cluster.playbooks import run_playbooks
 from provision.verify.checks import consul, swarm
-from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled
 
 LABEL = "provision.drill"
@@ -87,7 +89,7 @@ class Service:
             sessions=run.sessions,
             hint="run `provision verify` for details",
         )
-        manager = swarm.answering_manager(view)
+        manager = answering_manager(view)
         remove_labelled(view, manager, LABEL)  # Leftovers of a killed drill
         self._swarm_id, self.node_ids = _swarm_ids(view)
         self.replicas = len(view.working)
@@ -142,7 +144,7 @@ class Service:
                 yield Finding(name, f"is the swarm's node {node_ids[name]} instead of {node_id}")
 
     def _find_missing(self, view: ClusterView) -> Iterator[Finding]:
-        tasks = self._workload.running(view, swarm.answering_manager(view)).total()
+        tasks = self._workload.running(view, answering_manager(view)).total()
         if tasks != self.replicas:
             yield Finding(CLUSTER, f"runs {tasks} of {self.replicas} replicas")
         # Also count the containers, because managers ignore those that should have stopped.
@@ -155,11 +157,11 @@ class Service:
     def _remove(self) -> None:
         view = self._run.view
         with suppress(NoAnswer):  # The next drill removes what remains.
-            self._workload.remove(view, swarm.answering_manager(view))
+            self._workload.remove(view, answering_manager(view))
 
 
 def _swarm_ids(view: ClusterView) -> tuple[str, dict[str, str]]:
     """Return the ID of the swarm and the IDs of its nodes by name. Raises NoAnswer."""
-    swarms = {node.name: swarm.swarm_of(view, node) for node in view.nodes}
-    manager = swarms[swarm.answering_manager(view).name]
+    swarms = {node.name: swarm_of(view, node) for node in view.nodes}
+    manager = swarms[answering_manager(view).name]
     return str(manager["Cluster"]["ID"]), {name: str(s["NodeID"]) for name, s in swarms.items()}

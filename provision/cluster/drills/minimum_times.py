@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
+from provision.access.view import ClusterView, Node
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import ClusterView, Node
 
 
 class Minimum(NamedTuple):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provision.access.view import ClusterView, Node
 from provision.cluster.drills import minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
 from provision.cluster.drills.leader_failures import ELECTION_TIMEOUT, RESCHEDULING_TIMEOUT
@@ -20,7 +21,6 @@ from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import ProvisionError, UsageError
 from provision.runner.actions.reboot import BOOT_ID
 from provision.verify.checks import consul, swarm
-from provision.verify.checks.base import ClusterView, Node
 
 REBOOT_TIMEOUT = 600.0
 """Seconds to wait for a reboot, as in Ansible's ``reboot`` module."""

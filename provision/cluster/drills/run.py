@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
 
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
 from provision.errors import MachineError, UsageError
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.nodes import UnreachableNodes
 
 DRILLS: Mapping[str, Drill] = {
     drill.name: drill for drill in (*leader_failures.DRILLS, *node_failures.DRILLS)

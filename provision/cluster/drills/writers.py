@@ -14,11 +14,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import quote
 
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.access import ssh
 from provision.cluster.drills.drill import DrillRun
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
 
 PREFIX = "provision/drill/"
 """The prefix of the keys that drills write."""

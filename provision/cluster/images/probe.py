@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from provision.access.view import ClusterView, Finding
 from provision.cluster.cluster import Cluster
 from provision.errors import ProvisionError
 from provision.transport.session import Sessions
-from provision.verify.checks.base import ClusterView, Finding
 from provision.verify.checks.overlay import without_image
 
 

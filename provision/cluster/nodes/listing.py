@@ -8,15 +8,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.access.swarm import Member, active, answering_manager, members, tasks
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills.leaders import consul_leader
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.members import Member, active, answering_manager, members, tasks
 from provision.errors import ProvisionError
 from provision.report.record import NodeRecord
 from provision.transport.pool import SessionPool
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
 
 _STATUS = {0: "none", 1: "alive", 2: "leaving", 3: "left", 4: "failed"}
 """Maps the values of serf.MemberStatus to names."""

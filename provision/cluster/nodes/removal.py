@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from provision.access.view import Node
 from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
@@ -14,7 +15,6 @@ from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import UsageError
 from provision.machines.driver import MachineState
-from provision.verify.checks.base import Node
 
 
 def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from provision.access.swarm import Member, answering_manager, members
+from provision.access.view import Node
 from provision.cluster import consul_tls
 from provision.cluster.bootstrap import PARTS
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
-from provision.cluster.swarm.members import Member, answering_manager, members
 from provision.errors import MachineError, UsageError
-from provision.verify.checks.base import Node
 
 
 def promote(operation: Operation, node: Node) -> None:

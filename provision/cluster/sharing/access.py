@@ -10,6 +10,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.access.view import Finding, NoAnswer, Node
 from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import rotate as consul_rotation
@@ -22,7 +23,6 @@ from provision.errors import ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import Finding, NoAnswer, Node
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,12 +12,12 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.view import TIMED_OUT, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.state import DIRECTORY, ENCRYPTED_KEY_MARKER, KEY_FILE
 from provision.errors import MachineError, ProvisionError, UsageError
-from provision.verify.checks.base import TIMED_OUT, Check, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
+from provision.verify.checks.base import Check
 
 KEY = "swarm_unlock_key"
 """The name of the key in the cluster's secrets."""

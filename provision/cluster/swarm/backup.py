@@ -23,10 +23,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
+from provision.access.swarm import Member, members, swarm_of
+from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
 from provision.cluster.swarm.autolock import unlock
-from provision.cluster.swarm.members import Member, members
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,
@@ -37,11 +38,9 @@ from provision.cluster.swarm.state import (
     parse_identity,
     read_identity,
 )
-from provision.cluster.whole_file import replacing
 from provision.errors import MachineError, UsageError
 from provision.inventory.vault import is_encrypted
-from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
+from provision.whole_file import replacing
 
 if TYPE_CHECKING:
     from provision.inventory.vault import Vault

@@ -7,11 +7,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.swarm import answering_manager
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
-from provision.cluster.swarm.members import answering_manager
 from provision.errors import MachineError
 from provision.verify.checks import swarm
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
 
 ROLES = ("worker", "manager")
 

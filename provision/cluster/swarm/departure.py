@@ -6,13 +6,12 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from provision.access.swarm import Member, answering_manager, members, swarm_of
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
-from provision.cluster.swarm.members import Member, answering_manager, members
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError, UsageError
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
 
 RETRY_TIMEOUT = 90.0
 """Seconds to retry a step, because the previous step reaches other managers with a delay."""

@@ -7,11 +7,11 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from provision.access.swarm import active, answering_manager, member, tasks
+from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.members import active, answering_manager, member, tasks
 from provision.errors import MachineError
 from provision.terminal import quantity
-from provision.verify.checks.base import ClusterView, NoAnswer, Node
 
 DRAIN_TIMEOUT = 180.0
 """Seconds to wait until the tasks of a drained node run on other nodes."""

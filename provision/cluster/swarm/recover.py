@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from provision.access.swarm import Member, members, swarm_of
+from provision.access.view import TIMED_OUT, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup
-from provision.cluster.swarm.members import Member, members
 from provision.cluster.swarm.state import (
     DIRECTORY,
     ENCRYPTED_KEY_MARKER,
@@ -25,8 +26,6 @@ from provision.cluster.swarm.state import (
     read_identity,
 )
 from provision.errors import MachineError, UsageError
-from provision.verify.checks.base import TIMED_OUT, NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
 
 STEP_DOWN_TIMEOUT = 30.0
 """Seconds to wait for a leader without a majority to step down. Raft checks this every 10 s."""

@@ -6,14 +6,14 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from provision.access.swarm import Member, answering_manager, members
+from provision.access.view import NoAnswer, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
 from provision.cluster.swarm.autolock import unlock
 from provision.cluster.swarm.departure import swarm_exists
-from provision.cluster.swarm.members import Member, answering_manager, members
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError
 from provision.verify.checks import swarm
-from provision.verify.checks.base import NoAnswer, Node
 
 CONFIG_CHECK_TASK = "docker : Compare the running Docker with its configuration"
 """The task that reports a change on nodes whose Engine runs with an old configuration."""

@@ -14,6 +14,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.access.swarm import swarm_of
+from provision.access.view import NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup
@@ -22,8 +24,6 @@ from provision.cluster.swarm.recover import force_new_cluster, has_leader, remov
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root, read_identity
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import swarm
-from provision.verify.checks.base import NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
 
 
 @dataclass(frozen=True, slots=True)

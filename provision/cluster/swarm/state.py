@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import IO
 
+from provision.access.view import Node
 from provision.cluster.consul.access import ssh
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
-from provision.verify.checks.base import Node
 
 DIRECTORY = "swarm"
 """The swarm's directory in Docker's data directory."""

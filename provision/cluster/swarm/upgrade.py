@@ -14,14 +14,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from provision.access.swarm import answering_manager, members
+from provision.access.view import NoAnswer, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
 from provision.cluster.swarm import backup
-from provision.cluster.swarm.members import answering_manager, members
 from provision.cluster.swarm.restart import member_of_node, out_of_service
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
 from provision.verify.checks import swarm
-from provision.verify.checks.base import NoAnswer, Node
 
 UPGRADE_LABEL = "provision.upgrade"
 """The label that marks a node during its upgrade."""

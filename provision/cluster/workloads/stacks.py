@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from provision.access.view import ClusterView, Finding, Node
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.engine_api import Engine
@@ -20,7 +21,6 @@ from provision.compose import Source, load_stack
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
 from provision.transport.pool import SessionPool
-from provision.verify.checks.base import ClusterView, Finding, Node
 
 STDIN = "-"
 

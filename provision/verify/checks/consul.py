@@ -13,19 +13,11 @@ import secrets
 import time
 from collections.abc import Callable, Iterator
 
+from provision.access.consul_tokens import ConsulTokens
+from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import consul_api as api
 from provision.verify.checks import consul_security
-from provision.verify.checks.base import (
-    CLUSTER,
-    NO_CONSUL_LEADER,
-    Check,
-    ClusterView,
-    Finding,
-    NoAnswer,
-    Node,
-    check,
-)
-from provision.verify.consul_tokens import ConsulTokens
+from provision.verify.checks.base import Check, check
 
 
 @check("consul.leader", "every node names the same Consul leader, one of the servers")

@@ -9,7 +9,7 @@ import time
 from json import loads
 from typing import Any
 
-from provision.verify.checks.base import ClusterView, HttpRequest, HttpResponse, NoAnswer, Node
+from provision.access.view import ClusterView, HttpRequest, HttpResponse, NoAnswer, Node
 
 API = "http://127.0.0.1:8500"
 

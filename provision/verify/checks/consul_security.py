@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.machines.driver import CONSUL_PORT
 from provision.verify.checks import consul_api as api
-from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node, check
+from provision.verify.checks.base import Check, check
 from provision.verify.checks.tls import WARN_DAYS, connect, expiry
 
 RPC_PORT = 8300

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from provision.verify.checks.base import ClusterView, Finding
+from provision.access.view import ClusterView, Finding
 
 PART_NAMES = {"consul": "the Consul cluster", "swarm": "the swarm"}
 

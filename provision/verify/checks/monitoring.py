@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from provision.verify.checks.base import Check, ClusterView, Finding, HttpRequest, Node, check
+from provision.access.view import ClusterView, Finding, HttpRequest, Node
+from provision.verify.checks.base import Check, check
 
 PORT = 9090
 """The port on the loopback interface of the node that Prometheus runs on."""

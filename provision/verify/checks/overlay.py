@@ -10,8 +10,10 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node, check
-from provision.verify.checks.swarm import answering_manager, ready_nodes
+from provision.access.swarm import answering_manager
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import Check, check
+from provision.verify.checks.swarm import ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, UNREACHED, Workload
 
 START_TIMEOUT = 180.0

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from provision.verify.checks.base import Check, ClusterView, Finding, Node, check
-from provision.verify.checks.swarm import LABEL, answering_manager
+from provision.access.swarm import answering_manager
+from provision.access.view import ClusterView, Finding, Node
+from provision.verify.checks.base import Check, check
+from provision.verify.checks.swarm import LABEL
 
 
 @check("swarm.services", "every service runs all its replicas")

@@ -9,42 +9,16 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
+from provision.access.swarm import answering_manager, swarm_of
+from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
-from provision.verify.checks.base import (
-    CLUSTER,
-    Check,
-    ClusterView,
-    Finding,
-    NoAnswer,
-    Node,
-    check,
-)
+from provision.verify.checks.base import Check, check
 
 LABEL = "provision.probe"
 """The label of the services and configs that checks create in a swarm."""
 
 LEFTOVER_AGE = 300.0
 """Seconds after which such an object counts as a leftover of an interrupted check."""
-
-
-def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
-    """Return the ``Swarm`` part of a node's ``/info``. Raises NoAnswer."""
-    info = view.engine(node, "ask its Docker Engine").get("/info")
-    return dict(info.get("Swarm") or {})
-
-
-def answering_manager(view: ClusterView) -> Node:
-    """Return a manager that answers for the swarm. Raises NoAnswer if there is none."""
-    failures = []
-    for node in view.managers:
-        try:
-            if swarm_of(view, node).get("ControlAvailable"):
-                return node
-            failures.append(f"{node.name} is not a manager now")
-        except NoAnswer as error:
-            failures.append(f"{node.name}: {error.finding.reason}")
-    reason = ", ".join(failures) or "no manager is declared"
-    raise NoAnswer(Finding(CLUSTER, "has no swarm manager that answers", reason))
 
 
 @check("swarm.active", "every node is active in the swarm, in the role the inventory gives it")

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from provision.verify.checks.base import Check, ClusterView, Finding, Node, check
+from provision.access.view import ClusterView, Finding, Node
+from provision.verify.checks.base import Check, check
 
 ENGINE_PORT = 2376
 

@@ -7,8 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+from provision.access.view import CLUSTER, ClusterView, Finding, Node
 from provision.verify.checks import consul_api
-from provision.verify.checks.base import CLUSTER, Check, ClusterView, Finding, Node, check
+from provision.verify.checks.base import Check, check
 
 
 def consul_version(view: ClusterView, node: Node) -> str:

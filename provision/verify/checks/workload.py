@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
-from provision.verify.checks.base import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks.swarm import LABEL, SERVICES
 
 IMAGE = "provision/probe:1"

@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from provision.verify.checks.base import Check, ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 
 

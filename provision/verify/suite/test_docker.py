@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from provision.access.view import ClusterView
 from provision.verify.checks import tls, versions
-from provision.verify.checks.base import Check, ClusterView
+from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import (
     engine_info,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from provision.verify.checks.base import ClusterView
+from provision.access.view import ClusterView
 from provision.verify.suite.support import fail_if, node_of
 
 MAX_CLOCK_SKEW = 5.0

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from provision.access.view import ClusterView
 from provision.verify.checks import overlay, services, swarm
-from provision.verify.checks.base import Check, ClusterView
+from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import expect_pass, fail_with

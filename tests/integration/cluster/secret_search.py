@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self
 
 import yaml
 
-from provision.verify.consul_tokens import ConsulTokens
+from provision.access.consul_tokens import ConsulTokens
 
 if TYPE_CHECKING:
     from tests.integration.cluster.conftest import CommandLine

@@ -28,8 +28,8 @@ import docker
 import pytest
 import yaml
 
+from provision.access.consul_tokens import ConsulTokens
 from provision.machines.places import cache_directory
-from provision.verify.consul_tokens import ConsulTokens
 from tests.contract.cluster_outputs import OF_CLUSTER, VERIFY_JSON, VERIFY_JUNIT, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.transport.pool import SessionPool
 from provision.verify import nodes
 from provision.verify.checks.base import CONNECTION_REFUSED, HttpRequest
-from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 pytestmark = pytest.mark.node
 

@@ -15,10 +15,10 @@ from typing import Any
 import pytest
 import yaml
 
+from provision.access.consul_tokens import ConsulTokens
 from provision.located import trust
 from provision.runner.events import HostFinished
 from provision.templating.templar import Templar
-from provision.verify.consul_tokens import ConsulTokens
 from tests.unit.runner.harness import Project, Recorded
 
 ROOT = Path(__file__).parents[3]

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from provision.access.consul_tokens import ConsulTokens
 from provision.verify.checks import consul, consul_security, swarm
 from provision.verify.checks.base import (
     CLUSTER,
@@ -23,7 +24,6 @@ from provision.verify.checks.base import (
     NoAnswer,
     Node,
 )
-from provision.verify.consul_tokens import ConsulTokens
 from tests.unit.fake_nodes import FakeNodes, path_of, response
 
 NODES = tuple(

@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 
 from provision import deprecation
+from provision.access.agent_nodes import AgentNodes
 from provision.transport.pool import SessionPool
 from provision.transport.session import Session
 from provision.transport.target import Become, Target
 from provision.verify.checks.base import ClusterView, NoAnswer, Node
 from provision.verify.deprecated import CompatibleView
-from provision.verify.nodes import AgentNodes
 from provision.verify.run import verify
 
 NODE = Node("n1", "127.0.0.1", "manager", "server")

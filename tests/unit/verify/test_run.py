@@ -9,11 +9,11 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from provision.access.agent_nodes import AgentNodes
 from provision.errors import UsageError
 from provision.transport.pool import SessionPool
 from provision.transport.target import Target
 from provision.verify.checks.base import ClusterView, Node
-from provision.verify.nodes import AgentNodes
 from provision.verify.results import CheckResult
 from provision.verify.run import verify
 from provision.verify.suite import test_machine

@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from provision.access.consul_tokens import ConsulTokens
 from provision.resources import resource
 from provision.verify.checks import consul_security
 from provision.verify.checks.base import ClusterView
-from provision.verify.consul_tokens import ConsulTokens
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 

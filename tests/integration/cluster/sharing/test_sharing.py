@@ -15,7 +15,7 @@ import docker
 import pytest
 import yaml
 
-from provision.verify.consul_tokens import ConsulTokens
+from provision.access.consul_tokens import ConsulTokens
 from tests.integration.cluster.sharing.conftest import SharedCluster, Workspace
 from tests.integration.command_line import changes
 

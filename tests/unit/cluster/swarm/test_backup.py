@@ -19,9 +19,9 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from provision.cluster.swarm.backup import About, describe, pack, read_backup, save
-from provision.cluster.whole_file import replacing
 from provision.errors import DataError, MachineError, UsageError
 from provision.inventory.vault import Vault
+from provision.whole_file import replacing
 
 ABOUT = About("lab", "swarm1", "node1", "lab-node-2", "10.0.0.2", "20.10.24", "2026-01-01")
 

@@ -10,6 +10,7 @@ from typing import Any, cast
 import pytest
 import yaml
 
+from provision.access.swarm import answering_manager, member, members
 from provision.cluster.inventory_file import inventory_text
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import upgrade
@@ -22,7 +23,6 @@ from provision.cluster.swarm.autolock import (
     save_key,
 )
 from provision.cluster.swarm.credentials import mask
-from provision.cluster.swarm.members import answering_manager, member, members
 from provision.cluster.swarm.placement import _pending_moves, _services
 from provision.cluster.swarm.upgrade import PackageChange, Step, _explain_errors
 from provision.errors import MachineError, Unreachable, UsageError

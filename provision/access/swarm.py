@@ -6,9 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.errors import UsageError
-from provision.verify.checks.base import CLUSTER, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks.swarm import swarm_of
 
 ENDED_STATES = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
 """The states of tasks that are no longer running:
@@ -48,6 +47,12 @@ class Member:
     def manager(self) -> bool:
         """Return whether the node is a manager now. ``role`` is only the desired role."""
         return self.reachability != ""
+
+
+def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
+    """Return the ``Swarm`` part of a node's ``/info``. Raises NoAnswer."""
+    info = view.engine(node, "ask its Docker Engine").get("/info")
+    return dict(info.get("Swarm") or {})
 
 
 def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node:

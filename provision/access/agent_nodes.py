@@ -10,10 +10,7 @@ from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from typing import Any
 
-from provision.errors import TaskFailed, Unreachable
-from provision.transport.session import Request, Session, Sessions
-from provision.transport.target import Become, Target
-from provision.verify.checks.base import (
+from provision.access.view import (
     CONNECTION_REFUSED,
     TIMED_OUT,
     UNREACHABLE,
@@ -21,6 +18,9 @@ from provision.verify.checks.base import (
     HttpRequest,
     HttpResponse,
 )
+from provision.errors import TaskFailed, Unreachable
+from provision.transport.session import Request, Session, Sessions
+from provision.transport.target import Become, Target
 
 COMMAND_TIMEOUT = 60.0
 """Timeout in seconds for one command."""
@@ -121,7 +121,7 @@ class NodeSessions:
 
 
 class AgentNodes:
-    """Implement ``checks.base.Nodes``. Everything runs as root.
+    """Implement ``view.Nodes``. Everything runs as root.
 
     Parameters:
         targets: connection details of each node, by name.

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.errors import Unreachable
 from provision.transport.session import Reply, Request
 from provision.transport.target import Target
 from provision.verify.checks.base import CONNECTION_REFUSED, TIMED_OUT, Answer, HttpRequest
-from provision.verify.nodes import AgentNodes, UnreachableNodes
 
 
 class FailingSessions:
@@ -101,8 +101,8 @@ def test_extra_sessions_to_a_slow_node_start_later_and_have_a_longer_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """More sessions would overload the node, and their timeouts would make it look unreachable."""
-    monkeypatch.setattr("provision.verify.nodes.MAX_GRACE_PERIOD", 0.8)
-    monkeypatch.setattr("provision.verify.nodes.EXTRA_SESSION_AFTER", 0.01)
+    monkeypatch.setattr("provision.access.agent_nodes.MAX_GRACE_PERIOD", 0.8)
+    monkeypatch.setattr("provision.access.agent_nodes.EXTRA_SESSION_AFTER", 0.01)
     failures = [Unreachable("no SSH session")]
     may_reply = threading.Event()
     delays: list[float] = []
