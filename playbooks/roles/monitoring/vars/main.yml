@@ -1,5 +1,5 @@
 ---
-monitoring_templates: "{{ role_path }}/../../../templates"
+monitoring_templates: "{{ role_path }}/templates"
 
 monitoring_has_consul: "{{ consul_enabled | default(true) | bool }}"
 

@@ -1,2 +1,2 @@
 ---
-registry_templates: "{{ role_path }}/../../../templates"
+registry_templates: "{{ role_path }}/templates"
