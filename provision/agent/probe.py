@@ -126,9 +126,16 @@ def consul_addresses(name: str) -> List[str]:
     return addresses
 
 
+def survey(requests: Dict[str, Any]) -> Dict[str, Any]:
+    """Return what exists on the node. See ``provision.agent.survey``."""
+    from provision.agent import survey as parts  # The other probes do not need its imports.
+
+    return parts.survey(requests)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
-    for function in (open_port, validity, answers_plain_rpc, consul_addresses)
+    for function in (open_port, validity, answers_plain_rpc, consul_addresses, survey)
 }
 
 SPEC = Spec(

@@ -16,8 +16,15 @@ from provision.errors import UsageError
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
     from provision.cluster.operation import Operation
+    from provision.cluster.survey.consent import Consent
 
     Kind = TypeVar("Kind", bound=Operation)
+
+delete_volumes_option = click.option(
+    "--delete-volumes",
+    is_flag=True,
+    help="Allow the loss of volumes that a service or container uses.",
+)
 
 
 def open_cluster(ctx: click.Context) -> Cluster:
@@ -55,6 +62,14 @@ def open_operation(
         ) as operation,
     ):
         yield operation
+
+
+def consent(*, yes: bool, delete_volumes: bool = False) -> Consent:
+    """Return the user's consent from the options. It asks for the rest on a terminal."""
+    from provision.cluster.survey.consent import Consent
+
+    prompt = partial(confirm, yes=False) if sys.stdin.isatty() else None
+    return Consent(yes, delete_volumes, click.echo, prompt)
 
 
 def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:

@@ -1,0 +1,135 @@
+"""Read a node's containers and volumes, and on a manager the swarm's nodes and services."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from typing import Any, Dict, Iterable, List, Mapping, Tuple
+
+from provision.agent.engine_api import Engine
+from provision.agent.task import ModuleFailed
+
+TIMEOUT = 25
+"""Seconds to wait for an answer. A manager without a quorum needs 20 s, even for ``/info``."""
+
+SERVICE_LABEL = "com.docker.swarm.service.name"
+_DEFAULT_ROOT = "/var/lib/docker"
+_SYSTEM_FOLDERS = ("/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log")
+
+
+def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
+    """Return this part of the survey, and the Engine's ``/info``."""
+    if not _is_running():
+        if not shutil.which("dockerd") and not os.path.isdir(_DEFAULT_ROOT + "/volumes"):
+            return {"state": "absent"}, {}
+        return {"state": "stopped", "error": "Docker is not running"}, {}
+    engine = Engine(timeout=TIMEOUT)
+    try:
+        info = engine.get("/info")
+        containers = [_container(row) for row in engine.get("/containers/json", {"all": True})]
+        for container in containers:
+            if not container["service"]:
+                details = engine.find("/containers/" + container["id"] + "/json") or {}
+                policy = (details.get("HostConfig") or {}).get("RestartPolicy") or {}
+                container["restart"] = policy.get("Name") or "no"
+        volumes = [_volume(row) for row in engine.get("/volumes").get("Volumes") or ()]
+    except ModuleFailed as error:
+        return {"state": "stopped", "error": str(error)}, {}
+    swarm = info.get("Swarm") or {}
+    answer = {"state": "running", "swarm": swarm, "containers": containers, "volumes": volumes}
+    if swarm.get("ControlAvailable") and not swarm.get("Error"):
+        try:
+            answer["cluster"] = _swarm(engine)
+        except ModuleFailed as error:
+            swarm["Error"] = str(error)
+    users = [*containers, *answer.get("cluster", {}).get("services", ())]
+    answer["folders"] = _data_folders(
+        (path for user in users for path in user["binds"]), info.get("DockerRootDir") or ""
+    )
+    return answer, info
+
+
+def _is_running() -> bool:
+    """Return whether dockerd runs. Connecting to its socket would let systemd start it."""
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open("/proc/" + pid + "/comm", "rb") as file:
+                if file.read().strip() == b"dockerd":
+                    return True
+        except OSError:  # The process has ended.
+            continue
+    return False
+
+
+def _container(row: Mapping[str, Any]) -> Dict[str, Any]:
+    mounts = row.get("Mounts") or ()
+    names = [name[1:] for name in row.get("Names") or () if name.count("/") == 1]
+    return {
+        "id": row["Id"],
+        "name": names[0] if names else row["Id"][:12],
+        "running": row.get("State") in ("running", "paused", "restarting"),
+        "service": (row.get("Labels") or {}).get(SERVICE_LABEL, ""),
+        "volumes": [mount["Name"] for mount in mounts if mount.get("Type") == "volume"],
+        "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and m.get("RW")],
+    }
+
+
+def _volume(row: Mapping[str, Any]) -> Dict[str, Any]:
+    is_local = row.get("Scope", "local") == "local" and _is_on_disk(row.get("Options"))
+    return {"name": row["Name"], "driver": row.get("Driver", "local"), "local": is_local}
+
+
+def _is_on_disk(options: Any) -> bool:
+    """Return whether a volume with these options keeps its data on the node."""
+    return (options or {}).get("type") not in ("nfs", "nfs4", "cifs", "ceph", "glusterfs", "tmpfs")
+
+
+def _swarm(engine: Engine) -> Dict[str, Any]:
+    tasks: Dict[str, List[Dict[str, Any]]] = {}
+    for task in engine.get("/tasks"):
+        summary = {"node": task.get("NodeID", ""), "state": task["Status"]["State"]}
+        tasks.setdefault(task["ServiceID"], []).append(summary)
+    return {
+        "nodes": engine.get("/nodes"),
+        "services": [_service(row, tasks.get(row["ID"], [])) for row in engine.get("/services")],
+    }
+
+
+def _service(row: Mapping[str, Any], tasks: List[Dict[str, Any]]) -> Dict[str, Any]:
+    spec = row["Spec"]
+    template = spec.get("TaskTemplate") or {}
+    mounts = [m for m in (template.get("ContainerSpec") or {}).get("Mounts") or () if "Source" in m]
+    mode, settings = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
+    return {
+        "name": spec["Name"],
+        "mode": mode,
+        "replicas": (settings or {}).get("Replicas", 0),
+        "constraints": (template.get("Placement") or {}).get("Constraints") or [],
+        "volumes": [
+            mount["Source"]
+            for mount in mounts
+            if mount.get("Type") == "volume"
+            and _is_on_disk(
+                ((mount.get("VolumeOptions") or {}).get("DriverConfig") or {}).get("Options")
+            )
+        ],
+        "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and not m.get("ReadOnly")],
+        "tasks": tasks,
+    }
+
+
+def _data_folders(paths: Iterable[str], docker_root: str) -> List[str]:
+    """Return the mounted paths that hold data, unlike sockets and the system's own folders."""
+    folders = []
+    for path in sorted(set(paths)):
+        real = os.path.realpath(path)
+        if real in ("/", docker_root) or (real + "/").startswith(
+            tuple(folder + "/" for folder in (*_SYSTEM_FOLDERS, docker_root or _DEFAULT_ROOT))
+        ):
+            continue
+        try:
+            if os.path.isfile(real) or os.listdir(real):
+                folders.append(path)
+        except OSError:  # It is missing on this node, or is no folder.
+            continue
+    return folders

@@ -1,0 +1,147 @@
+"""Turn the answers of nodes into a survey."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from ipaddress import ip_address, ip_network
+from typing import Any
+
+from provision.access.swarm import ENDED_STATES
+from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
+
+_CONSTRAINT = re.compile(r"\s*(\S+?)\s*([=!]=)\s*(.*?)\s*", re.DOTALL)
+
+
+def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> NodeSurvey:
+    """Return the survey of a node. Its volumes do not know their users yet.
+
+    Raises:
+        AttributeError, LookupError, TypeError, ValueError: the answer is malformed.
+    """
+    engine = answer.get("engine", {})
+    swarm = engine.get("cluster")
+    return NodeSurvey(
+        name=name,
+        host_name=str(answer["host_name"]),
+        is_new=is_new,
+        engine=str(engine.get("state", "")),
+        engine_error=str(engine.get("error", "")),
+        swarm=dict(engine.get("swarm", {})),
+        containers=tuple(_container(name, row) for row in engine.get("containers", ())),
+        volumes=(
+            *(
+                Volume(str(row["name"]), name, str(row["driver"]), bool(row["local"]))
+                for row in engine.get("volumes", ())
+            ),
+            *(Volume(str(path), name, "bind") for path in engine.get("folders", ())),
+        ),
+        services=swarm and tuple(_service(row, swarm["nodes"]) for row in swarm["services"]),
+        available=frozenset(
+            _host_name(row)
+            for row in (swarm["nodes"] if swarm else ())
+            if (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
+        ),
+        owner=dict(answer.get("owner", {})),
+        docker=dict(answer.get("docker", {})),
+        consul=dict(answer.get("consul", {})),
+    )
+
+
+def with_users(survey: Survey) -> Survey:
+    """Return a survey in which each volume names the services and containers that use it."""
+
+    def used(node: NodeSurvey, volume: Volume) -> Volume:
+        def mounts(user: Service | Container) -> bool:
+            return volume.name in (user.binds if volume.driver == "bind" else user.volumes)
+
+        containers = list(filter(mounts, node.containers))
+        services = [
+            service.name
+            for service in filter(mounts, survey.services)
+            # Any node may have a folder with that path.
+            if volume.driver != "bind" or node.name in service.allowed_on | service.ran_on
+        ]
+        if survey.manager is None:
+            services = [container.service for container in containers if container.service]
+        return replace(
+            volume,
+            services=tuple(sorted(set(services))),
+            containers=tuple(sorted(c.name for c in containers if not c.service)),
+        )
+
+    nodes = {}
+    for name, node in survey.nodes.items():
+        volumes = [used(node, volume) for volume in node.volumes]
+        nodes[name] = replace(
+            node, volumes=tuple(v for v in volumes if v.is_used or v.driver != "bind")
+        )
+    return replace(survey, nodes=nodes)
+
+
+def _container(node: str, row: Mapping[str, Any]) -> Container:
+    return Container(
+        name=str(row["name"]),
+        node=node,
+        is_running=bool(row["running"]),
+        service=str(row["service"]),
+        restart=str(row.get("restart", "no")),
+        volumes=tuple(map(str, row["volumes"])),
+        binds=tuple(map(str, row["binds"])),
+    )
+
+
+def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Service:
+    names = {node["ID"]: _host_name(node) for node in nodes}
+    tasks = [(names[task["node"]], task["state"]) for task in row["tasks"] if task["node"] in names]
+    constraints = tuple(map(str, row["constraints"]))
+    return Service(
+        name=str(row["name"]),
+        mode=str(row["mode"]),
+        replicas=int(row["replicas"]),
+        constraints=constraints,
+        volumes=tuple(map(str, row["volumes"])),
+        binds=tuple(map(str, row["binds"])),
+        running_on=frozenset(name for name, state in tasks if state not in ENDED_STATES),
+        ran_on=frozenset(name for name, _ in tasks),
+        allowed_on=frozenset(
+            _host_name(node) for node in nodes if all(meets(node, text) for text in constraints)
+        ),
+    )
+
+
+def _host_name(node: Mapping[str, Any]) -> str:
+    return str((node.get("Description") or {}).get("Hostname", ""))
+
+
+def meets(node: Mapping[str, Any], constraint: str) -> bool:
+    """Return whether a node, as the Engine's ``/nodes`` lists it, meets a placement constraint.
+
+    Source: https://docs.docker.com/reference/cli/docker/service/create/#constraint
+    """
+    match = _CONSTRAINT.fullmatch(constraint)
+    if match is None:
+        return False
+    key, operator, expected = match.groups()
+    description = node.get("Description") or {}
+    platform = description.get("Platform") or {}
+    actual = {
+        "node.id": node["ID"],
+        "node.hostname": _host_name(node),
+        "node.role": node["Spec"]["Role"],
+        "node.ip": node["Status"].get("Addr", ""),
+        "node.platform.os": platform.get("OS", ""),
+        "node.platform.arch": platform.get("Architecture", ""),
+    }.get(key.lower())
+    for prefix, owner in (("node", node["Spec"]), ("engine", description.get("Engine") or {})):
+        if key.lower().startswith(f"{prefix}.labels."):
+            actual = (owner.get("Labels") or {}).get(key.split(".", 2)[2], "")
+    if actual is None:
+        return False
+    is_equal = str(actual).lower() == expected.lower()
+    if key.lower() == "node.ip":
+        with suppress(ValueError):
+            is_equal = ip_address(actual) in ip_network(expected, strict=False)
+    return is_equal == (operator == "==")

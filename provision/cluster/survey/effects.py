@@ -1,0 +1,156 @@
+"""Name the volumes, containers and services that a removal or a restart affects."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.model import Service, Survey, Volume
+from provision.errors import UsageError
+from provision.terminal import clean
+
+
+def of_removal(
+    survey: Survey, nodes: Collection[str], *, kept: Collection[str] = (), force: bool = False
+) -> list[Effect]:
+    """Return the effects of removing nodes from the cluster.
+
+    Parameters:
+        kept: the nodes whose machines stay, such as adopted servers. The others are destroyed.
+        force: accept that nobody knows what a node holds. Data that is known to be there still
+            counts as a loss.
+    """
+    effects: list[Effect] = []
+    for name in nodes:
+        for service in survey.services:
+            if name in service.running_on:
+                effects.append(_departure(survey, service, name, nodes))
+        if name in kept:
+            effects += [
+                volume_effect("keep", volume, "the service cannot reach it from other nodes")
+                for volume in volumes_on(survey, name)
+                if volume.services
+            ]
+        else:
+            effects += _destruction(survey, name, force=force)
+    return effects
+
+
+def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
+    """Return the effects of restarting Docker on nodes."""
+    effects = []
+    for name in nodes:
+        if name not in survey.nodes:
+            continue
+        for service in survey.services:
+            if name not in service.running_on:
+                continue
+            data = [v.name for v in volumes_on(survey, name) if service.name in v.services]
+            if data or not _can_move(survey, service, [name]):
+                details = f"stays with {', '.join(data)}" if data else ""
+                effects.append(Effect("restart", "service", service.name, name, details))
+            else:
+                effects.append(Effect("move", "service", service.name, name))
+        for container in survey.nodes[name].containers:
+            if container.is_running and not container.service:
+                if container.restart in ("always", "unless-stopped"):
+                    effects.append(Effect("restart", "container", container.name, name))
+                else:
+                    details = f"its restart policy is '{container.restart}'"
+                    effects.append(Effect("stop", "container", container.name, name, details))
+    return effects
+
+
+def volumes_on(survey: Survey, name: str) -> list[Volume]:
+    """Return the volumes whose data is on a node.
+
+    If the node cannot list them, return those that the swarm's tasks have used there.
+    """
+    if not survey.why_unknown(name):
+        node = survey.nodes.get(name)
+        return [volume for volume in node.volumes if volume.is_local] if node else []
+    users: dict[str, list[str]] = {}
+    for service in survey.services:
+        if name in service.ran_on or service.allowed_on == {name}:
+            for volume in service.volumes:
+                users.setdefault(volume, []).append(service.name)
+    return [Volume(volume, name, services=tuple(names)) for volume, names in users.items()]
+
+
+def volume_effect(verb: str, volume: Volume, remark: str = "") -> Effect:
+    """Return an effect that names a volume and its users."""
+    users = [f"service {name}" for name in volume.services]
+    users += [f"container {name}" for name in volume.containers]
+    details = f"used by {', '.join(users)}" if users else "unused"
+    return Effect(
+        verb,
+        "folder" if volume.driver == "bind" else "volume",
+        volume.name,
+        volume.node,
+        f"{details}; {remark}" if remark else details,
+        loses_data=verb == "delete" and volume.is_used,
+    )
+
+
+def refuse_stranded(survey: Survey, nodes: Collection[str]) -> None:
+    """Refuse to remove the only nodes on which a service may run.
+
+    The verdict follows from the services' constraints, so it stays the same after a drain.
+
+    Raises:
+        UsageError: a service could not run on any other node.
+    """
+    lines = []
+    for service in survey.services:
+        homes = [name for name in nodes if name in service.allowed_on and name in survey.nodes]
+        if not homes or not service.replicas or not service.constraints:
+            continue
+        if service.allowed_on.issubset(nodes):
+            data = [
+                volume_effect("keep", volume).subject
+                for name in homes
+                for volume in volumes_on(survey, name)
+                if service.name in volume.services
+            ]
+            lines.append(
+                f"{service.name} may run only on {', '.join(homes)} "
+                f"({', '.join(service.constraints)})" + "".join(f"; {text}" for text in data)
+            )
+    if lines:
+        raise UsageError(
+            "nothing was changed, because a service cannot run on the remaining nodes:"
+            + "".join(f"\n  {clean(line)}" for line in lines),
+            hint="copy the service's data to another node and change its placement constraints, "
+            "or scale it to 0 with `provision docker service scale SERVICE=0`",
+        )
+
+
+def _departure(survey: Survey, service: Service, name: str, leaving: Collection[str]) -> Effect:
+    if not _can_move(survey, service, leaving):
+        return Effect("stop", "service", service.name, name)
+    data = [volume.name for volume in volumes_on(survey, name) if service.name in volume.services]
+    details = f"without the data in {', '.join(data)}" if data else ""
+    return Effect("move", "service", service.name, name, details)
+
+
+def _can_move(survey: Survey, service: Service, leaving: Collection[str]) -> bool:
+    available = survey.manager.available if survey.manager else frozenset()
+    return service.mode == "Replicated" and not (service.allowed_on & available).issubset(leaving)
+
+
+def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
+    node = survey.nodes.get(name)
+    for container in node.containers if node else ():
+        if not container.service:
+            yield Effect("delete", "container", container.name, name)
+    # Without a manager, a volume that looks unused may belong to a service.
+    is_uncertain = node is not None and node.is_in_swarm and survey.manager is None
+    for volume in volumes_on(survey, name):
+        if is_uncertain and not volume.is_used:
+            details = "no manager can tell whether a service uses it"
+            yield Effect("delete", "volume", volume.name, name, details, loses_data=not force)
+        else:
+            yield volume_effect("delete", volume)
+    if reason := survey.why_unknown(name):
+        details = f"they cannot be listed: {reason}"
+        yield Effect("delete", "all", "volumes", name, details, loses_data=not force)
