@@ -10,6 +10,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from provision import whole_file
 from provision.errors import DataError, Location, MachineError, UsageError, did_you_mean
 from provision.machines.driver import (
     ClusterSpec,
@@ -76,6 +77,16 @@ class StaticDriver:
         """Adopt a server: read and pin its host key, and store how to reach it.
 
         Raises:
+            MachineError: see ``find``.
+        """
+        endpoint = self.find(cluster, spec, progress)
+        self._write(cluster, spec.name, (spec.index, endpoint))
+        return endpoint
+
+    def find(self, cluster: ClusterSpec, spec: MachineSpec, progress: Progress) -> Endpoint:
+        """Return how to reach a server, with its host key. This stores nothing.
+
+        Raises:
             MachineError: the server does not answer, or its host key is not the expected one.
         """
         server = _server(spec)
@@ -94,9 +105,7 @@ class StaticDriver:
                     hint="use --fingerprint with its new key, if you replaced the server",
                 )
             keys = (key,)
-        endpoint = dataclasses.replace(server, host_keys=keys)
-        self._write(cluster, spec.name, (spec.index, endpoint))
-        return endpoint
+        return dataclasses.replace(server, host_keys=keys)
 
     def remember(self, cluster: ClusterSpec, name: str, index: int, endpoint: Endpoint) -> None:
         """Adopt a server whose connection details and host keys are known."""
@@ -215,11 +224,7 @@ class StaticDriver:
                 name: {"index": index, **dataclasses.asdict(endpoint)}
                 for name, (index, endpoint) in entries.items()
             }
-            file = _file(cluster)
-            temporary = file.with_name(f".{file.name}.new")
-            temporary.touch(mode=0o600)
-            temporary.write_text(json.dumps(document, indent=2, default=str) + "\n")
-            temporary.replace(file)
+            whole_file.write(_file(cluster), json.dumps(document, indent=2, default=str) + "\n")
 
 
 def _file(cluster: ClusterSpec) -> Path:

@@ -18,12 +18,15 @@ def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     """Return the requested parts by name.
 
     Parameters:
-        requests: the settings of each part: ``engine``, ``owner``, ``docker`` or ``consul``.
+        requests: the settings of each part: ``engine``, ``folders``, ``owner``, ``docker`` or
+            ``consul``.
     """
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
     info: Dict[str, Any] = {}
     if "engine" in requests:
         answer["engine"], info = engine.read()
+    if "folders" in requests:
+        answer["folders"] = engine.data_folders(requests["folders"]["paths"])
     for name, read in _SECTIONS.items():
         if name in requests:
             answer[name] = read(requests[name], info)

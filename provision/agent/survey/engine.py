@@ -7,22 +7,20 @@ import shutil
 from typing import Any, Dict, Iterable, List, Mapping, Tuple
 
 from provision.agent.engine_api import Engine
+from provision.agent.survey import stored
 from provision.agent.task import ModuleFailed
 
 TIMEOUT = 25
 """Seconds to wait for an answer. A manager without a quorum needs 20 s, even for ``/info``."""
 
-SERVICE_LABEL = "com.docker.swarm.service.name"
-_DEFAULT_ROOT = "/var/lib/docker"
-_SYSTEM_FOLDERS = ("/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/log")
-
 
 def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
     """Return this part of the survey, and the Engine's ``/info``."""
     if not _is_running():
-        if not shutil.which("dockerd") and not os.path.isdir(_DEFAULT_ROOT + "/volumes"):
-            return {"state": "absent"}, {}
-        return {"state": "stopped", "error": "Docker is not running"}, {}
+        answer = stored.read(stored.Disk())
+        if not shutil.which("dockerd"):
+            answer["state"] = "absent"
+        return answer, {}
     engine = Engine(timeout=TIMEOUT)
     try:
         info = engine.get("/info")
@@ -33,7 +31,7 @@ def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
                 policy = (details.get("HostConfig") or {}).get("RestartPolicy") or {}
                 container["restart"] = policy.get("Name") or "no"
         volumes = [_volume(row) for row in engine.get("/volumes").get("Volumes") or ()]
-    except ModuleFailed as error:
+    except (ModuleFailed, OSError) as error:
         return {"state": "stopped", "error": str(error)}, {}
     swarm = info.get("Swarm") or {}
     answer = {"state": "running", "swarm": swarm, "containers": containers, "volumes": volumes}
@@ -42,10 +40,6 @@ def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
             answer["cluster"] = _swarm(engine)
         except ModuleFailed as error:
             swarm["Error"] = str(error)
-    users = [*containers, *answer.get("cluster", {}).get("services", ())]
-    answer["folders"] = _data_folders(
-        (path for user in users for path in user["binds"]), info.get("DockerRootDir") or ""
-    )
     return answer, info
 
 
@@ -68,7 +62,7 @@ def _container(row: Mapping[str, Any]) -> Dict[str, Any]:
         "id": row["Id"],
         "name": names[0] if names else row["Id"][:12],
         "running": row.get("State") in ("running", "paused", "restarting"),
-        "service": (row.get("Labels") or {}).get(SERVICE_LABEL, ""),
+        "service": (row.get("Labels") or {}).get(stored.SERVICE_LABEL, ""),
         "volumes": [mount["Name"] for mount in mounts if mount.get("Type") == "volume"],
         "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and m.get("RW")],
     }
@@ -76,12 +70,14 @@ def _container(row: Mapping[str, Any]) -> Dict[str, Any]:
 
 def _volume(row: Mapping[str, Any]) -> Dict[str, Any]:
     is_local = row.get("Scope", "local") == "local" and _is_on_disk(row.get("Options"))
-    return {"name": row["Name"], "driver": row.get("Driver", "local"), "local": is_local}
+    driver = row.get("Driver", "local")
+    is_empty = is_local and driver == "local" and not stored.Disk().names(row["Mountpoint"])
+    return {"name": row["Name"], "driver": driver, "local": is_local, "empty": is_empty}
 
 
 def _is_on_disk(options: Any) -> bool:
     """Return whether a volume with these options keeps its data on the node."""
-    return (options or {}).get("type") not in ("nfs", "nfs4", "cifs", "ceph", "glusterfs", "tmpfs")
+    return (options or {}).get("type") not in stored.REMOTE_TYPES
 
 
 def _swarm(engine: Engine) -> Dict[str, Any]:
@@ -98,7 +94,9 @@ def _swarm(engine: Engine) -> Dict[str, Any]:
 def _service(row: Mapping[str, Any], tasks: List[Dict[str, Any]]) -> Dict[str, Any]:
     spec = row["Spec"]
     template = spec.get("TaskTemplate") or {}
-    mounts = [m for m in (template.get("ContainerSpec") or {}).get("Mounts") or () if "Source" in m]
+    mounts = [
+        m for m in (template.get("ContainerSpec") or {}).get("Mounts") or () if m.get("Source")
+    ]
     mode, settings = next(iter((spec.get("Mode") or {"Replicated": {}}).items()))
     return {
         "name": spec["Name"],
@@ -118,18 +116,19 @@ def _service(row: Mapping[str, Any], tasks: List[Dict[str, Any]]) -> Dict[str, A
     }
 
 
-def _data_folders(paths: Iterable[str], docker_root: str) -> List[str]:
-    """Return the mounted paths that hold data, unlike sockets and the system's own folders."""
+def data_folders(paths: Iterable[str]) -> List[str]:
+    """Return those of the mounted paths that hold data on the node's own disks."""
     folders = []
     for path in sorted(set(paths)):
         real = os.path.realpath(path)
-        if real in ("/", docker_root) or (real + "/").startswith(
-            tuple(folder + "/" for folder in (*_SYSTEM_FOLDERS, docker_root or _DEFAULT_ROOT))
-        ):
+        if not stored.may_hold_data(real) or _file_system(real) in stored.REMOTE_TYPES:
             continue
-        try:
-            if os.path.isfile(real) or os.listdir(real):
-                folders.append(path)
-        except OSError:  # It is missing on this node, or is no folder.
-            continue
+        if os.path.isfile(real) or (os.path.isdir(real) and os.listdir(real)):
+            folders.append(path)
     return folders
+
+
+def _file_system(path: str) -> str:
+    with open("/proc/mounts", encoding="utf-8", errors="replace") as file:
+        types = {fields[1].rstrip("/") + "/": fields[2] for fields in map(str.split, file)}
+    return types.get(max((p for p in types if (path + "/").startswith(p)), key=len, default=""), "")

@@ -10,6 +10,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from provision.access.swarm import ENDED_STATES
+from provision.agent.survey.stored import may_hold_data
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 
 _CONSTRAINT = re.compile(r"\s*(\S+?)\s*([=!]=)\s*(.*?)\s*", re.DOTALL)
@@ -31,14 +32,10 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
         engine_error=str(engine.get("error", "")),
         swarm=dict(engine.get("swarm", {})),
         containers=tuple(_container(name, row) for row in engine.get("containers", ())),
-        volumes=(
-            *(
-                Volume(str(row["name"]), name, str(row["driver"]), bool(row["local"]))
-                for row in engine.get("volumes", ())
-            ),
-            *(Volume(str(path), name, "bind") for path in engine.get("folders", ())),
-        ),
-        services=swarm and tuple(_service(row, swarm["nodes"]) for row in swarm["services"]),
+        volumes=tuple(_volume(name, row) for row in engine.get("volumes", ())),
+        services=tuple(_service(row, swarm["nodes"]) for row in swarm["services"])
+        if swarm
+        else None,
         available=frozenset(
             _host_name(row)
             for row in (swarm["nodes"] if swarm else ())
@@ -50,35 +47,52 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
     )
 
 
-def with_users(survey: Survey) -> Survey:
-    """Return a survey in which each volume names the services and containers that use it."""
+def mounted_paths(survey: Survey, node: NodeSurvey) -> list[str]:
+    """Return the paths of a node to which its containers or the swarm's services may write."""
+    users = [*node.containers, *_services_for(survey, node)]
+    return sorted({path for user in users for path in user.binds if may_hold_data(path)})
 
-    def used(node: NodeSurvey, volume: Volume) -> Volume:
+
+def with_users(survey: Survey, node: NodeSurvey, folders: Sequence[str] = ()) -> NodeSurvey:
+    """Return a node's survey in which each volume names the services and containers that use it.
+
+    Parameters:
+        folders: the mounted paths that hold data. They are added to the volumes.
+    """
+
+    def used(volume: Volume) -> Volume:
+        is_folder = volume.driver == "bind"
+
         def mounts(user: Service | Container) -> bool:
-            return volume.name in (user.binds if volume.driver == "bind" else user.volumes)
+            return volume.name in (user.binds if is_folder else user.volumes)
 
         containers = list(filter(mounts, node.containers))
-        services = [
-            service.name
-            for service in filter(mounts, survey.services)
-            # Any node may have a folder with that path.
-            if volume.driver != "bind" or node.name in service.allowed_on | service.ran_on
-        ]
-        if survey.manager is None:
-            services = [container.service for container in containers if container.service]
+        candidates = _services_for(survey, node) if is_folder else survey.services
+        services = {service.name for service in filter(mounts, candidates)}
+        # No service declares the anonymous volume of a task, and without a manager none is known.
+        services |= {
+            task.service
+            for task in containers
+            if task.service
+            and (survey.manager is None or (task.is_running and not volume.is_empty))
+        }
         return replace(
             volume,
-            services=tuple(sorted(set(services))),
+            services=tuple(sorted(services)),
             containers=tuple(sorted(c.name for c in containers if not c.service)),
         )
 
-    nodes = {}
-    for name, node in survey.nodes.items():
-        volumes = [used(node, volume) for volume in node.volumes]
-        nodes[name] = replace(
-            node, volumes=tuple(v for v in volumes if v.is_used or v.driver != "bind")
-        )
-    return replace(survey, nodes=nodes)
+    volumes = [*node.volumes, *(Volume(path, node.name, "bind") for path in folders)]
+    return replace(node, volumes=tuple(map(used, volumes)))
+
+
+def _services_for(survey: Survey, node: NodeSurvey) -> list[Service]:
+    return [s for s in survey.services if node.name in s.allowed_on | s.ran_on]
+
+
+def _volume(node: str, row: Mapping[str, Any]) -> Volume:
+    is_empty = bool(row.get("empty"))
+    return Volume(str(row["name"]), node, str(row["driver"]), bool(row["local"]), is_empty=is_empty)
 
 
 def _container(node: str, row: Mapping[str, Any]) -> Container:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from provision.agent.survey.stored import may_hold_data
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
@@ -45,7 +46,8 @@ def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
         for service in survey.services:
             if name not in service.running_on:
                 continue
-            data = [v.name for v in volumes_on(survey, name) if service.name in v.services]
+            declared = (*service.volumes, *service.binds)
+            data = [v.name for v in volumes_on(survey, name) if v.name in declared]
             if data or not _can_move(survey, service, [name]):
                 details = f"stays with {', '.join(data)}" if data else ""
                 effects.append(Effect("restart", "service", service.name, name, details))
@@ -67,14 +69,17 @@ def volumes_on(survey: Survey, name: str) -> list[Volume]:
     If the node cannot list them, return those that the swarm's tasks have used there.
     """
     if not survey.why_unknown(name):
-        node = survey.nodes.get(name)
+        node = survey.contents(name)
         return [volume for volume in node.volumes if volume.is_local] if node else []
     users: dict[str, list[str]] = {}
     for service in survey.services:
         if name in service.ran_on or service.allowed_on == {name}:
-            for volume in service.volumes:
+            for volume in (*service.volumes, *filter(may_hold_data, service.binds)):
                 users.setdefault(volume, []).append(service.name)
-    return [Volume(volume, name, services=tuple(names)) for volume, names in users.items()]
+    return [
+        Volume(volume, name, "bind" if volume.startswith("/") else "local", services=tuple(names))
+        for volume, names in users.items()
+    ]
 
 
 def volume_effect(verb: str, volume: Volume, remark: str = "") -> Effect:
@@ -93,35 +98,33 @@ def volume_effect(verb: str, volume: Volume, remark: str = "") -> Effect:
 
 
 def refuse_stranded(survey: Survey, nodes: Collection[str]) -> None:
-    """Refuse to remove the only nodes on which a service may run.
+    """Refuse to remove the last nodes on which a service can run.
 
-    The verdict follows from the services' constraints, so it stays the same after a drain.
+    A service's constraints count whether or not it runs, so a drain does not change the verdict.
+    A node that does not answer can always be removed, because that is a repair.
 
     Raises:
         UsageError: a service could not run on any other node.
     """
     lines = []
     for service in survey.services:
-        homes = [name for name in nodes if name in service.allowed_on and name in survey.nodes]
-        if not homes or not service.replicas or not service.constraints:
+        is_pinned = bool(service.constraints) and service.allowed_on.issubset(nodes)
+        places = service.allowed_on if is_pinned else service.running_on
+        homes = [name for name in nodes if name in places and name in survey.nodes]
+        if not homes or not service.replicas or _can_move(survey, service, nodes):
             continue
-        if service.allowed_on.issubset(nodes):
-            data = [
-                volume_effect("keep", volume).subject
-                for name in homes
-                for volume in volumes_on(survey, name)
-                if service.name in volume.services
-            ]
-            lines.append(
-                f"{service.name} may run only on {', '.join(homes)} "
-                f"({', '.join(service.constraints)})" + "".join(f"; {text}" for text in data)
-            )
+        reason = ", ".join(service.constraints) if is_pinned else "no other node takes its tasks"
+        data = [v.name for n in homes for v in volumes_on(survey, n) if service.name in v.services]
+        lines.append(
+            f"service {service.name} can run only on {', '.join(homes)} ({reason})"
+            + (f", which has its data in {', '.join(dict.fromkeys(data))}" if data else "")
+        )
     if lines:
         raise UsageError(
             "nothing was changed, because a service cannot run on the remaining nodes:"
-            + "".join(f"\n  {clean(line)}" for line in lines),
-            hint="copy the service's data to another node and change its placement constraints, "
-            "or scale it to 0 with `provision docker service scale SERVICE=0`",
+            + "".join(f"\n  {' '.join(clean(line).split())}" for line in lines),
+            hint="copy the service's data to an active node and let its placement constraints "
+            "allow that node, or stop it with `provision docker service scale SERVICE=0`",
         )
 
 
@@ -139,7 +142,7 @@ def _can_move(survey: Survey, service: Service, leaving: Collection[str]) -> boo
 
 
 def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
-    node = survey.nodes.get(name)
+    node = survey.contents(name)
     for container in node.containers if node else ():
         if not container.service:
             yield Effect("delete", "container", container.name, name)
@@ -152,5 +155,5 @@ def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
         else:
             yield volume_effect("delete", volume)
     if reason := survey.why_unknown(name):
-        details = f"they cannot be listed: {reason}"
+        details = f"they cannot be listed until it runs and answers: {reason}"
         yield Effect("delete", "all", "volumes", name, details, loses_data=not force)

@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+import tempfile
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
+from provision.access.agent_nodes import AgentNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster.cluster import Cluster
+from provision.agent.survey import stored
+from provision.cluster.cluster import Cluster, target
 from provision.cluster.survey import consul, docker, owner
-from provision.cluster.survey.answers import read_node, with_users
-from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.cluster.survey.answers import mounted_paths, read_node, with_users
+from provision.cluster.survey.model import Survey
+from provision.machines.composite import CompositeDriver
+from provision.machines.driver import Endpoint, Machine, MachineState
+from provision.machines.ssh_files import known_hosts_text
 from provision.transport.session import Sessions
 
 SECTIONS = {"owner": owner, "docker": docker, "consul": consul}
@@ -18,6 +27,8 @@ SECTIONS = {"owner": owner, "docker": docker, "consul": consul}
 PARTS = ("engine", *SECTIONS)
 """``engine`` stands for the containers, volumes and services."""
 
+_MALFORMED = (AttributeError, LookupError, TypeError, ValueError)
+
 
 def look(
     cluster: Cluster,
@@ -25,38 +36,122 @@ def look(
     *,
     parts: Collection[str] = PARTS,
     skip: Mapping[str, str] = {},
+    endpoints: Mapping[str, Endpoint] | None = None,
+    new: Collection[str] = (),
 ) -> Survey:
     """Return what exists on the nodes. This changes nothing.
 
     Parameters:
         parts: the parts to read. Only ``engine`` can be slow, on a manager without a quorum.
         skip: the nodes that are known not to answer, each with the reason.
+        endpoints: the machines to ask, if they differ from those of the cluster.
+        new: the names of the servers among them that are not adopted yet.
     """
-    view = cluster.view(sessions)
+    endpoints = cluster.endpoints if endpoints is None else endpoints
+    endpoints = {name: endpoint for name, endpoint in endpoints.items() if name not in skip}
     requests = {
-        node.name: {
-            part: SECTIONS[part].request(cluster, node.name) if part in SECTIONS else {}
+        name: {
+            part: SECTIONS[part].request(cluster, name) if part in SECTIONS else {}
             for part in parts
         }
-        for node in view.nodes
-        if node.name not in skip
+        for name in endpoints
     }
-    return _ask(view, requests, skip)
-
-
-def _ask(view: ClusterView, requests: Mapping[str, Any], skip: Mapping[str, str]) -> Survey:
-    nodes: dict[str, NodeSurvey] = {}
     silent = dict(skip)
+    with _view(cluster, sessions, endpoints, new) as view:
+        nodes = _ask(view, requests, lambda n, data: read_node(n, data, is_new=n in new), silent)
+        survey = Survey(nodes)
+        # Only a manager knows which folders services mount, so these need a second request.
+        paths = {name: mounted_paths(survey, node) for name, node in nodes.items()}
+        requests = {name: {"folders": {"paths": paths[name]}} for name in nodes if paths[name]}
+        folders = _ask(view, requests, lambda n, d: [p for p in paths[n] if p in d["folders"]], {})
+    nodes = {n: with_users(survey, node, folders.get(n, paths[n])) for n, node in nodes.items()}
+    return Survey(nodes, silent)
+
+
+def look_at_machines(
+    cluster: Cluster,
+    sessions: Sessions,
+    *,
+    parts: Collection[str] = PARTS,
+    disks: Collection[str] | None = None,
+) -> Survey:
+    """Like ``look``, but ask the driver first, so that no time is lost on stopped machines.
+
+    Parameters:
+        disks: the machines whose disks are read if they are stopped; None for all.
+    """
+    machines = cluster.driver.machines(cluster.spec)
+    endpoints, skip = split_by_state(cluster.endpoints, machines)
+    survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
+    return with_disks(survey, cluster, machines, disks)
+
+
+def split_by_state(
+    endpoints: Mapping[str, Endpoint], machines: Sequence[Machine]
+) -> tuple[dict[str, Endpoint], dict[str, str]]:
+    """Return the endpoints of running machines, and why each other machine cannot be asked."""
+    skip = {}
+    for machine in machines:
+        if machine.state not in (MachineState.RUNNING, MachineState.ABSENT):
+            skip[machine.name] = machine.detail or f"its machine is {machine.state}"
+        elif machine.state is MachineState.RUNNING and machine.name not in endpoints:
+            skip[machine.name] = "the cluster's state does not have its address"
+    running = {machine.name for machine in machines if machine.state is MachineState.RUNNING}
+    return {name: endpoint for name, endpoint in endpoints.items() if name in running}, skip
+
+
+def with_disks(
+    survey: Survey, cluster: Cluster, machines: Sequence[Machine], names: Collection[str] | None
+) -> Survey:
+    """Add what the disks of silent machines hold, if their driver can read them."""
+    disks = {}
+    for name in (machine.name for machine in machines if machine.name in survey.silent):
+        driver = cluster.driver
+        open_disk = getattr(
+            driver.of(name) if isinstance(driver, CompositeDriver) else driver, "disk", None
+        )
+        if open_disk is not None and (names is None or name in names):
+            disk = open_disk(cluster.spec, name)
+            node = read_node(name, {"host_name": name, "engine": stored.read(disk)})
+            folders = [p for p in mounted_paths(survey, node) if stored.holds_data(disk, p)]
+            disks[name] = with_users(survey, node, folders)
+    return replace(survey, disks=disks)
+
+
+@contextmanager
+def _view(
+    cluster: Cluster, sessions: Sessions, endpoints: Mapping[str, Endpoint], new: Collection[str]
+) -> Iterator[ClusterView]:
+    """Yield access to machines. The host keys of new servers are not stored in the cluster yet."""
+    with tempfile.TemporaryDirectory(prefix="provision-") as folder:
+        new_keys = Path(folder, "known_hosts")
+        new_keys.write_text(known_hosts_text({n: e for n, e in endpoints.items() if n in new}))
+        targets = {
+            name: target(name, endpoint, new_keys if name in new else cluster.store.known_hosts)
+            for name, endpoint in endpoints.items()
+        }
+        nodes = [Node(name, e.cluster_address, "", "") for name, e in endpoints.items()]
+        yield ClusterView(nodes, AgentNodes(targets, sessions))
+
+
+def _ask(
+    view: ClusterView,
+    requests: Mapping[str, Any],
+    read: Callable[[str, Any], Any],
+    silent: dict[str, str],
+) -> dict[str, Any]:
+    """Return what ``read`` makes of each answer, and add the other nodes to ``silent``."""
+    answers = {}
 
     def ask(node: Node) -> Iterable[Finding]:
         try:
             answer = view.probe(node, "survey", requests[node.name], action="list what it holds")
-            nodes[node.name] = read_node(node.name, answer)
+            answers[node.name] = read(node.name, answer)
         except NoAnswer as error:
             silent[node.name] = error.finding.reason or error.finding.problem
-        except (AttributeError, LookupError, TypeError, ValueError) as error:
+        except _MALFORMED as error:
             silent[node.name] = f"its answer cannot be read: {error!r}"
         return ()
 
     view.for_each([node for node in view.nodes if node.name in requests], ask)
-    return with_users(Survey({name: nodes[name] for name in requests if name in nodes}, silent))
+    return {name: answers[name] for name in requests if name in answers}

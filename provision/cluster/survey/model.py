@@ -35,6 +35,7 @@ class Volume:
         name: the volume's name, or the folder's path.
         driver: ``bind`` for a folder.
         is_local: whether the data is on the node, unlike that of an NFS volume.
+        is_empty: whether it is known to have no files.
         services: the services that declare it, whether or not they run on this node now.
         containers: the plain containers that mount it, whether or not they run.
     """
@@ -45,6 +46,7 @@ class Volume:
     is_local: bool = True
     services: tuple[str, ...] = ()
     containers: tuple[str, ...] = ()
+    is_empty: bool = False
 
     @property
     def is_used(self) -> bool:
@@ -82,8 +84,10 @@ class NodeSurvey:
     Parameters:
         is_new: whether it is a server that the cluster has not adopted yet.
         engine: ``running``, ``stopped`` or ``absent``; "" if it was not asked.
-        engine_error: why the containers and volumes are unknown; otherwise "".
-        swarm: the ``Swarm`` part of the Engine's ``/info``.
+        engine_error: why the containers and volumes are unknown; otherwise "". Those of a stopped
+            Engine are read from its files.
+        swarm: the ``Swarm`` part of the Engine's ``/info``. A stopped Engine has only
+            ``LocalNodeState``, which is ``stopped`` if it belongs to a swarm.
         services: the services of this node's swarm; None unless it is a manager with a quorum.
         available: the nodes of that swarm that are ready and take tasks.
         owner, docker, consul: the answers of the files in ``provision.agent.survey``.
@@ -114,11 +118,14 @@ class Survey:
 
     Parameters:
         nodes: the nodes that answered, by name.
-        silent: the reason for each node that did not answer. What it holds is unknown.
+        silent: the reason for each node that did not answer.
+        disks: the containers and volumes of silent nodes whose disks could be read. What the other
+            silent nodes hold is unknown.
     """
 
     nodes: Mapping[str, NodeSurvey] = field(default_factory=dict)
     silent: Mapping[str, str] = field(default_factory=dict)
+    disks: Mapping[str, NodeSurvey] = field(default_factory=dict)
 
     @property
     def manager(self) -> NodeSurvey | None:
@@ -130,7 +137,11 @@ class Survey:
         """Return the swarm's services. Without a ``manager``, they are unknown."""
         return (self.manager and self.manager.services) or ()
 
+    def contents(self, name: str) -> NodeSurvey | None:
+        """Return what a node has told, or else what its disk shows."""
+        return self.nodes.get(name) or self.disks.get(name)
+
     def why_unknown(self, name: str) -> str:
         """Return why a node's containers and volumes are unknown, or "" if they are known."""
-        node = self.nodes.get(name)
+        node = self.contents(name)
         return node.engine_error if node else self.silent.get(name, "")

@@ -1,0 +1,107 @@
+"""Read the containers and volumes of a Docker Engine that does not run, from its files.
+
+The controller uses this file too, for the disks of stopped machines.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from typing import Any, Dict, List, Mapping
+
+DEFAULT_ROOT = "/var/lib/docker"
+SERVICE_LABEL = "com.docker.swarm.service.name"
+REMOTE_TYPES = ("nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "fuse.glusterfs", "tmpfs")
+"""File systems that keep nothing on the node's disks."""
+
+_UNIT_FOLDER = "/etc/systemd/system/docker.service.d"
+_SYSTEM_PATH = re.compile(
+    r"/(dev|proc|run|sys|lib|var/(log|run|lib/docker)|usr/(s?bin|lib|share))(/.*)?"
+    r"|/(etc(/(localtime|timezone|hostname|hosts|resolv\.conf|machine-id))?|tmp)?/?"
+)
+
+
+class Disk:
+    """The node's files. The methods raise OSError if a path exists, but cannot be read."""
+
+    def read(self, path: str) -> bytes:
+        """Return a file's content. It is empty for a folder or a missing file."""
+        try:
+            with open(path, "rb") as file:
+                return file.read()
+        except (FileNotFoundError, IsADirectoryError, NotADirectoryError):
+            return b""
+
+    def names(self, path: str) -> List[str]:
+        """Return the names in a folder. A file or a missing folder has none."""
+        try:
+            return os.listdir(path)
+        except (FileNotFoundError, NotADirectoryError):
+            return []
+
+
+def read(disk: Disk) -> Dict[str, Any]:
+    """Return the part ``engine`` of the survey. It has an ``error`` if the files do not tell."""
+    try:
+        root = _root(disk)
+        containers = [
+            _container(json.loads(disk.read(f"{root}/containers/{name}/config.v2.json")))
+            for name in disk.names(root + "/containers")
+        ]
+        volumes = [
+            _volume(disk, root, name)
+            for name in disk.names(root + "/volumes")
+            if name not in ("metadata.db", "backingFsBlockDev")
+        ]
+        is_in_swarm = bool(disk.read(root + "/swarm/docker-state.json"))
+    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        return {"state": "stopped", "error": f"Docker is not running, and {_reason(error)}"}
+    return {
+        "state": "stopped",
+        "swarm": {"LocalNodeState": "stopped" if is_in_swarm else "inactive"},
+        "containers": containers,
+        "volumes": volumes,
+    }
+
+
+def may_hold_data(path: str) -> bool:
+    """Return whether a mounted path may hold a user's data, unlike a socket or /proc."""
+    return not _SYSTEM_PATH.fullmatch(path)
+
+
+def holds_data(disk: Disk, path: str) -> bool:
+    """Return whether a mounted path is a file or folder with a user's data."""
+    try:
+        return may_hold_data(path) and bool(disk.names(path) or disk.read(path))
+    except OSError:
+        return True
+
+
+def _reason(error: Exception) -> str:
+    return str(error) if isinstance(error, OSError) else f"its files cannot be read: {error!r}"
+
+
+def _root(disk: Disk) -> str:
+    files = ["/etc/default/docker", "/etc/systemd/system/docker.service"]
+    for path in files + [f"{_UNIT_FOLDER}/{name}" for name in disk.names(_UNIT_FOLDER)]:
+        if re.search(rb"(?m)^[^#\n]*(--data-root|--graph|--config-file|\s-g\s)", disk.read(path)):
+            raise OSError(f"{path} may move its data")
+    settings = json.loads(disk.read("/etc/docker/daemon.json").strip() or b"{}")
+    return str(settings.get("data-root") or settings.get("graph") or DEFAULT_ROOT)
+
+
+def _container(config: Mapping[str, Any]) -> Dict[str, Any]:
+    mounts = (config.get("MountPoints") or {}).values()
+    return {
+        "name": config["Name"].lstrip("/"),
+        "running": False,
+        "service": (config["Config"].get("Labels") or {}).get(SERVICE_LABEL, ""),
+        "volumes": [mount["Name"] for mount in mounts if mount.get("Type") == "volume"],
+        "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and m.get("RW")],
+    }
+
+
+def _volume(disk: Disk, root: str, name: str) -> Dict[str, Any]:
+    options = json.loads(disk.read(f"{root}/volumes/{name}/opts.json") or b"{}")
+    return {"name": name, "driver": "local", "local": options.get("MountType") not in REMOTE_TYPES}
