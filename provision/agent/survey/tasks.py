@@ -1,0 +1,49 @@
+"""Read what decides where the swarm's tasks can run."""
+
+from __future__ import annotations
+
+from typing import Any, Dict, List, Mapping
+
+from provision.agent.engine_api import Engine
+
+_ENDED = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
+
+
+def read(engine: Engine) -> List[Dict[str, Any]]:
+    """Return the tasks that run on a node or are about to, without their secrets."""
+    specs = {service["ID"]: service["Spec"] for service in engine.get("/services")}
+    return [
+        _summary(task, specs[task["ServiceID"]])
+        for task in engine.get("/tasks")
+        if task.get("NodeID")
+        and task["ServiceID"] in specs
+        and task["DesiredState"] not in ("shutdown", "remove")
+        and task["Status"]["State"] not in _ENDED
+    ]
+
+
+def _summary(task: Mapping[str, Any], spec: Mapping[str, Any]) -> Dict[str, Any]:
+    template = spec.get("TaskTemplate") or {}
+    placement = template.get("Placement") or {}
+    reserved = (template.get("Resources") or {}).get("Reservations") or {}
+    policy = task["Spec"].get("RestartPolicy") or {}
+    return {
+        "id": task["ID"],
+        "service": spec["Name"],
+        "service_id": task["ServiceID"],
+        "mode": next(iter(spec.get("Mode") or {"Replicated": {}})),
+        "slot": task.get("Slot", 0),
+        "node": task["NodeID"],
+        "running": task["Status"]["State"] == "running",
+        "constraints": placement.get("Constraints") or [],
+        "max_per_node": placement.get("MaxReplicas", 0),
+        "host_ports": [
+            "{}/{}".format(port["PublishedPort"], port.get("Protocol", "tcp"))
+            for port in (spec.get("EndpointSpec") or {}).get("Ports") or ()
+            if port.get("PublishMode") == "host" and port.get("PublishedPort")
+        ],
+        "cpus": reserved.get("NanoCPUs", 0),
+        "memory": reserved.get("MemoryBytes", 0),
+        "restart": policy.get("Condition") or "any",
+        "max_attempts": policy.get("MaxAttempts", 0),
+    }

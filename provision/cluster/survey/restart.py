@@ -1,0 +1,153 @@
+"""Decide what a restart of a node's Docker Engine does to its tasks and containers.
+
+`plan` shows these decisions, and ``provision.cluster.swarm.restart`` carries them out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from provision.cluster.survey.answers import meets
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.cluster.survey.tasks import Schedule, Task
+
+_NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|.*\.sock")
+
+
+@dataclass(frozen=True, slots=True)
+class Fate:
+    """What happens to a task.
+
+    Parameters:
+        verb: ``move`` to another node first, ``restart`` on its node, or ``stop`` for good.
+        reason: why it does not move.
+        data: its local volumes and the folders that it mounts for writing.
+        has_room: whether another node could run it.
+        rivals: the IDs of the other nodes on which Swarm might start it without its data.
+    """
+
+    task: Task
+    verb: str
+    reason: str = ""
+    data: tuple[str, ...] = ()
+    has_room: bool = True
+    rivals: frozenset[str] = frozenset()
+
+
+def fates(survey: Survey, name: str) -> list[Fate]:
+    """Return the fate of each task on a node. Without a manager's answer, there are none."""
+    node = survey.nodes[name]
+    identity = node.swarm.get("NodeID")
+    schedules = (other.schedule for other in survey.nodes.values())
+    schedule = next((s for s in schedules if identity in [n["ID"] for n in s.nodes]), Schedule())
+    others = [row for row in schedule.nodes if row["ID"] != identity]
+    placed = [task for task in schedule.tasks if task.node != identity]
+    result = []
+    for task in sorted(schedule.tasks, key=lambda task: (task.service, task.slot)):
+        if task.node != identity:
+            continue
+        data = local_data(survey, node, task)
+        allowed = [row for row in others if all(meets(row, text) for text in task.constraints)]
+        destination, obstacle = _place(task, allowed, placed)
+        if task.is_global:
+            result.append(Fate(task, "restart", "it is a global service", data))
+        elif task.restart == "none":
+            result.append(Fate(task, "stop", "its restart condition is 'none'", data))
+        elif data:
+            reason, rivals = f"stays with {', '.join(data)}", frozenset(n["ID"] for n in allowed)
+            result.append(Fate(task, "restart", reason, data, bool(destination), rivals))
+        elif not destination:
+            result.append(Fate(task, "restart", obstacle, has_room=False))
+        else:
+            placed.append(replace(task, node=destination))
+            result.append(Fate(task, "move"))
+    if any(fate.rivals for fate in result):
+        return [_without_drain(fate) for fate in result]
+    return result
+
+
+def local_data(survey: Survey, node: NodeSurvey, task: Task) -> tuple[str, ...]:
+    """Return the volumes and folders of a task that exist only on its node.
+
+    Only its container knows the volumes that the image declares, and only its service knows the
+    mounts of a task that has no container yet.
+    """
+    users = [
+        *(container for container in node.containers if container.task == task.id),
+        *(service for service in survey.services if service.name == task.service),
+    ]
+    return _data(node, [(user.volumes, user.binds) for user in users])
+
+
+def services_with_data(node: NodeSurvey) -> list[str]:
+    """Return the services whose running containers have local data. This needs no manager."""
+    tasks = [c for c in node.containers if c.is_running and c.service]
+    return sorted({c.service for c in tasks if _data(node, [(c.volumes, c.binds)])})
+
+
+def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
+    """Return the effects of restarting Docker on nodes."""
+    effects = []
+    for name in filter(survey.nodes.__contains__, nodes):
+        for fate in fates(survey, name):
+            effects.append(Effect(fate.verb, "service", fate.task.service, name, fate.reason))
+        for container in survey.nodes[name].containers:
+            if not container.is_running or container.service:
+                continue
+            if container.is_temporary:
+                details = "it was started with --rm"
+                effects.append(Effect("delete", "container", container.name, name, details))
+            else:
+                effects.append(Effect("restart", "container", container.name, name))
+    return list(dict.fromkeys(effects))
+
+
+def _data(
+    node: NodeSurvey, mounts: Sequence[tuple[Sequence[str], Sequence[str]]]
+) -> tuple[str, ...]:
+    remote = {volume.name for volume in node.volumes if not volume.is_local}
+    names = {name for volumes, _ in mounts for name in volumes if name not in remote}
+    names |= {path for _, binds in mounts for path in binds if not _NO_DATA.fullmatch(path)}
+    return tuple(sorted(names))
+
+
+def _without_drain(fate: Fate) -> Fate:
+    """Return a task's fate on a node whose drain would also send away tasks with data.
+
+    There, a task moves because its container is stopped. Swarm must be certain to replace it.
+    """
+    task = fate.task
+    is_replaced = task.restart == "any" and not task.max_attempts and task.mode == "Replicated"
+    if fate.verb != "move" or is_replaced:
+        return fate
+    return replace(fate, verb="restart", reason="Swarm might not replace it if it stopped first")
+
+
+def _place(
+    task: Task, allowed: Sequence[Mapping[str, Any]], placed: Sequence[Task]
+) -> tuple[str, str]:
+    """Return the ID of a node that has room for a task, or "" and the reason why none has."""
+    reason = "no other active node meets its constraints"
+    if not task.constraints:
+        reason = "no other node is active"
+    for row in allowed:
+        if (row["Spec"]["Availability"], row["Status"]["State"]) != ("active", "ready"):
+            continue
+        tasks = [other for other in placed if other.node == row["ID"]]
+        size = (row.get("Description") or {}).get("Resources") or {}
+        replicas = sum(other.service_id == task.service_id for other in tasks)
+        if ports := sorted(task.host_ports & {p for other in tasks for p in other.host_ports}):
+            reason = f"its port {ports[0]} is in use on the other nodes"
+        elif 0 < task.max_per_node <= replicas:
+            reason = "the other nodes have their maximum of its replicas"
+        elif (task.cpus and sum(t.cpus for t in (task, *tasks)) > size.get("NanoCPUs", 0)) or (
+            task.memory and sum(t.memory for t in (task, *tasks)) > size.get("MemoryBytes", 0)
+        ):
+            reason = "no other node has the resources that it reserves"
+        else:
+            return row["ID"], ""
+    return "", reason

@@ -1,0 +1,74 @@
+"""The swarm's tasks and nodes, as far as they decide where a task can run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """A task that runs on a node, or is about to.
+
+    Parameters:
+        node: the node's ID in the swarm.
+        slot: the number of the replica, which the task's successor keeps. 0 in global services.
+        host_ports: the ports that it publishes with ``mode: host``, such as ``80/tcp``.
+        cpus, memory: its reservations, in billionths of a CPU and in bytes.
+        restart: the restart condition: ``any``, ``on-failure`` or ``none``.
+        max_per_node, max_attempts: 0 for no limit.
+    """
+
+    id: str
+    service: str
+    service_id: str
+    node: str
+    slot: int = 1
+    mode: str = "Replicated"
+    is_running: bool = True
+    constraints: tuple[str, ...] = ()
+    max_per_node: int = 0
+    host_ports: frozenset[str] = frozenset()
+    cpus: int = 0
+    memory: int = 0
+    restart: str = "any"
+    max_attempts: int = 0
+
+    @property
+    def is_global(self) -> bool:
+        return self.mode.startswith("Global")
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """The swarm's tasks, and its nodes as the Engine's ``/nodes`` lists them."""
+
+    tasks: Sequence[Task] = ()
+    nodes: Sequence[Mapping[str, Any]] = ()
+
+
+def read_schedule(swarm: Mapping[str, Any] | None) -> Schedule:
+    """Read a manager's answer. Raises LookupError, TypeError or ValueError if it is malformed."""
+    if not swarm:
+        return Schedule()
+    return Schedule(tuple(map(_task, swarm.get("tasks", ()))), tuple(swarm["nodes"]))
+
+
+def _task(row: Mapping[str, Any]) -> Task:
+    return Task(
+        id=str(row["id"]),
+        service=str(row["service"]),
+        service_id=str(row["service_id"]),
+        node=str(row["node"]),
+        slot=int(row["slot"]),
+        mode=str(row["mode"]),
+        is_running=bool(row["running"]),
+        constraints=tuple(map(str, row["constraints"])),
+        max_per_node=int(row["max_per_node"]),
+        host_ports=frozenset(map(str, row["host_ports"])),
+        cpus=int(row["cpus"]),
+        memory=int(row["memory"]),
+        restart=str(row["restart"]),
+        max_attempts=int(row["max_attempts"]),
+    )
