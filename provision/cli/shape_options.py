@@ -13,6 +13,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.project_file import ProjectFile
+    from provision.cluster.request import ClusterRequest
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -102,7 +103,7 @@ _OPTIONS = (
 
 
 def shape_options(function: F) -> F:
-    """Add the options that describe a cluster. ``shape_from`` reads them."""
+    """Add the options that describe a cluster. ``request_from`` reads them."""
     for option in reversed(_OPTIONS):
         function = option(function)
     return function
@@ -124,17 +125,18 @@ def up_command(options: Mapping[str, Any]) -> str:
     return shlex.join(command)
 
 
-def shape_from(options: Mapping[str, Any], project: ProjectFile) -> dict[str, Any]:
-    """Return the options for ``up``. Missing values come from provision.yaml, or are None."""
+def request_from(options: Mapping[str, Any], project: ProjectFile) -> ClusterRequest:
+    """Return the request that the options make. Missing values come from provision.yaml."""
+    from provision.cluster.request import ClusterRequest
     from provision.cluster.servers import read_servers
 
-    shape: dict[str, Any] = {
-        key: project.shape.get(key) if value is None else value for key, value in options.items()
-    }
-    servers = shape.pop("servers") or project.servers
-    shape["named"] = read_servers(servers) if servers else None
-    shape["node_releases"] = pairs(shape["node_releases"], "--node-release")
-    return shape
+    values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}
+    servers = values.pop("servers", ()) or project.servers
+    values["node_releases"] = pairs(values.get("node_releases", ()), "--node-release")
+    return ClusterRequest(**values, named=read_servers(servers) if servers else ())
+
+
+shape_from = request_from
 
 
 def pairs(texts: Sequence[str], option: str) -> dict[str, str]:

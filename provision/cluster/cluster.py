@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import ClusterView, Node
+from provision.cluster.declaration import Declaration
 from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
-from provision.cluster.releases import declare
-from provision.cluster.shape import Shape
+from provision.cluster.request import ClusterRequest, apply
+from provision.cluster.shape import Shape, request_of
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import ClusterSpec, Driver, Endpoint
 from provision.machines.registry import effective_options, get_driver
-from provision.machines.state import check_types
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
 from provision.transport.target import Become, Target
@@ -36,7 +36,7 @@ class Cluster:
 
     Parameters:
         store: the directory with its state.
-        shape: the declared shape.
+        declaration: its nodes and settings.
         driver: creates the machines.
         endpoints: the addresses of machines by name. Machines that do not exist yet have none.
         project: the ``provision.yaml`` that the current command applies.
@@ -44,7 +44,7 @@ class Cluster:
     """
 
     store: ClusterStore
-    shape: Shape
+    declaration: Declaration
     driver: Driver
     driver_options: Mapping[str, str]
     subnet: str | None
@@ -81,18 +81,11 @@ class Cluster:
     @classmethod
     def from_state(cls, store: ClusterStore, state: ClusterState) -> Cluster:
         """Build a cluster from its saved state. Raises DataError if the state is damaged."""
-        try:
-            shape = Shape(**state.shape, has_consul=not store.consul_disabled.exists())
-            check_types(shape, Shape, "the shape")
-            declared_names = {spec.name for spec in shape.specs(store.name)}
-            if undeclared := state.machines.keys() - declared_names:
-                raise ValueError(f"the shape has no machine {min(undeclared)}")
-        except (TypeError, ValueError, KeyError, AttributeError, UsageError) as error:
-            raise store.damaged(error) from error
+        declaration = stored_declaration(store, state)
         return cls(
             store=store,
-            shape=shape,
-            driver=driver_of(shape, state.driver, state.driver_options),
+            declaration=declaration,
+            driver=driver_of(declaration, state.driver, state.driver_options),
             driver_options=state.driver_options,
             subnet=state.subnet,
             endpoints=_endpoints(state),
@@ -103,13 +96,13 @@ class Cluster:
         cls,
         store: ClusterStore,
         state: ClusterState | None,
-        shape: Shape,
+        declaration: Declaration | Shape,
         driver_name: str,
         options: Mapping[str, str],
         *,
         selected_driver: str | None = None,
     ) -> Cluster:
-        """Return a cluster with a new shape.
+        """Return a cluster with a new declaration.
 
         Parameters:
             driver_name: the driver of the numbered machines.
@@ -119,7 +112,9 @@ class Cluster:
             UsageError: a driver does not exist or does not work on this machine.
         """
         options = effective_options(driver_name, options)
-        driver = driver_of(shape, driver_name, options)
+        if isinstance(declaration, Shape):
+            declaration = declaration.declaration(store.name)
+        driver = driver_of(declaration, driver_name, options)
         if problems := driver.check():
             raise UsageError(
                 f"the driver '{selected_driver or driver_name}' cannot work here: {problems[0]}",
@@ -128,16 +123,29 @@ class Cluster:
             )
         return cls(
             store=store,
-            shape=shape,
+            declaration=declaration,
             driver=driver,
             driver_options=options,
-            subnet=shape.subnet or (state.subnet if state else None),
+            subnet=declaration.subnet or (state.subnet if state else None),
             endpoints=_endpoints(state) if state else {},
         )
 
     @property
     def name(self) -> str:
         return self.store.name
+
+    @property
+    def has_consul(self) -> bool:
+        return self.declaration.has_consul
+
+    @property
+    def shape(self) -> Shape:
+        """Return the declaration in the form that programs read from the result of ``up``."""
+        return Shape.of(self.declaration)
+
+    @shape.setter
+    def shape(self, shape: Shape) -> None:
+        self.declaration = shape.declaration(self.name)
 
     @property
     def spec(self) -> ClusterSpec:
@@ -156,9 +164,9 @@ class Cluster:
     def nodes(self) -> list[Node]:
         """Return the nodes whose machines exist."""
         return [
-            self.shape.node(spec, self.endpoints[spec.name].cluster_address)
-            for spec in self.shape.specs(self.name)
-            if spec.name in self.endpoints
+            self.declaration.resolve(node, self.endpoints[node.name].cluster_address)
+            for node in self.declaration.nodes
+            if node.name in self.endpoints
         ]
 
     def use_settings(self, project: ProjectFile | None, extra: Mapping[str, Any] | None) -> None:
@@ -180,8 +188,8 @@ class Cluster:
         # This imports PyYAML, which takes 30 ms and is not needed to read a cluster.
         from provision.cluster.inventory_file import inventory_text
 
-        specs = {spec.name: spec for spec in self.shape.specs(self.name)}
-        if self.shape.has_consul:
+        specs = {spec.name: spec for spec in self.declaration.specs()}
+        if self.has_consul:
             self.store.consul_disabled.unlink(missing_ok=True)
         else:
             self.store.write_file(self.store.consul_disabled, "")
@@ -191,7 +199,7 @@ class Cluster:
                 driver=self.driver.name,
                 driver_options=self.driver_options,
                 subnet=self.subnet,
-                shape=self.shape.for_state(),
+                declaration=self.declaration.for_state(),
                 machines={
                     name: MachineRecord(spec=specs[name], endpoint=endpoint)
                     for name, endpoint in self.endpoints.items()
@@ -201,8 +209,9 @@ class Cluster:
         self.store.write_known_hosts(self.endpoints)
         self.store.write_ssh_config(self.endpoints)
         self.store.write_secrets(with_new_secrets(self.store.read_secrets()))
-        switches = {} if self.shape.autolock is None else {"swarm_autolock": self.shape.autolock}
-        switches |= {} if self.shape.has_consul else {"consul_enabled": False}
+        autolock = self.declaration.autolock
+        switches = {} if autolock is None else {"swarm_autolock": autolock}
+        switches |= {} if self.has_consul else {"consul_enabled": False}
         self.store.write_inventory(
             inventory_text(
                 self.name,
@@ -211,7 +220,7 @@ class Cluster:
                 self.endpoints,
                 self.store.known_hosts,
                 switches,
-                self.shape.labels,
+                {node.name: node.labels for node in self.declaration.nodes if node.labels},
             )
         )
 
@@ -226,18 +235,19 @@ class Cluster:
         name = name_or_number
         if name.isdigit():
             name = f"{self.name}-node-{name}"
-        specs = {spec.name: spec for spec in self.shape.specs(self.name)}
-        if name not in specs:
+        names = self.declaration.names
+        if name not in names:
             raise UsageError(
                 f"cluster '{self.name}' has no node '{name_or_number}'",
-                hint=did_you_mean(name, specs) or f"use one of: {', '.join(specs)}",
+                hint=did_you_mean(name, names) or f"use one of: {', '.join(names)}",
             )
         endpoint = self.endpoints.get(name)
-        return self.shape.node(specs[name], endpoint.cluster_address if endpoint else "")
+        address = endpoint.cluster_address if endpoint else ""
+        return self.declaration.resolve(self.declaration.node(name), address)
 
     def require_machines(self) -> None:
         """Raise UsageError if a machine of the cluster does not exist."""
-        missing = [s.name for s in self.shape.specs(self.name) if s.name not in self.endpoints]
+        missing = [name for name in self.declaration.names if name not in self.endpoints]
         if missing:
             raise UsageError(
                 f"these machines of cluster '{self.name}' do not exist: {', '.join(missing)}",
@@ -246,7 +256,7 @@ class Cluster:
 
     def require_consul(self) -> None:
         """Raise UsageError if the cluster is declared without Consul."""
-        if not self.shape.has_consul:
+        if not self.has_consul:
             raise UsageError(
                 f"cluster '{self.name}' is declared without Consul",
                 hint="run `provision up --consul`, then `provision bootstrap consul` to add it, "
@@ -280,9 +290,26 @@ class Cluster:
     @property
     def consul(self) -> ConsulTokens | None:
         """Return the tokens of Consul, or None if there is no Consul or it has no ACLs."""
-        if self.shape.insecure_consul or not self.shape.has_consul:
+        if self.declaration.insecure_consul or not self.has_consul:
             return None
         return ConsulTokens(self.store.read_secrets().get(ACL_SEED, ""))
+
+
+def _accept_shape(init: Any) -> Any:
+    """Let callers pass a shape until all of them pass a declaration."""
+
+    def call(self: Cluster, *args: Any, **kwargs: Any) -> None:
+        if "shape" in kwargs:
+            kwargs["declaration"] = kwargs.pop("shape")
+        init(self, *args, **kwargs)
+        value: Any = self.declaration
+        if isinstance(value, Shape):
+            self.shape = value
+
+    return call
+
+
+Cluster.__init__ = _accept_shape(Cluster.__init__)  # type: ignore[method-assign]
 
 
 class NoSuchCluster(UsageError):
@@ -305,47 +332,54 @@ def no_such_cluster(store: ClusterStore) -> NoSuchCluster:
     )
 
 
-def driver_of(shape: Shape, name: str, options: Mapping[str, str]) -> Driver:
+def driver_of(declaration: Declaration, name: str, options: Mapping[str, str]) -> Driver:
     """Return the driver of a cluster, which combines several drivers if the machines need them."""
+    names = {node.name: node.driver for node in declaration.nodes if node.driver}
     drivers = {name: get_driver(name, options)}
-    for entry in shape.named:
-        if entry.driver not in drivers:
-            drivers[entry.driver] = get_driver(entry.driver, {})
+    drivers |= {other: get_driver(other, {}) for other in set(names.values()) - {name}}
     if len(drivers) == 1:
         return drivers[name]
-    drivers_by_machine = {entry.name: drivers[entry.driver] for entry in shape.named}
-    return CompositeDriver(drivers[name], drivers_by_machine)
+    return CompositeDriver(drivers[name], {node: drivers[other] for node, other in names.items()})
+
+
+def stored_declaration(store: ClusterStore, state: ClusterState) -> Declaration:
+    """Return the declaration in a state. Raises DataError if it is damaged."""
+    try:
+        has_consul = not store.consul_disabled.exists()
+        declaration = Declaration.load(state.declaration, has_consul=has_consul)
+        if undeclared := state.machines.keys() - {spec.name for spec in declaration.specs()}:
+            raise ValueError(f"the declaration has no machine {min(undeclared)}")
+    except (TypeError, ValueError, KeyError, AttributeError, UsageError) as error:
+        raise store.damaged(error) from error
+    return declaration
+
+
+def requested_declaration(
+    store: ClusterStore, state: ClusterState | None, request: ClusterRequest
+) -> Declaration:
+    """Apply a request to a stored cluster, or to a new one if it has no state. Save nothing."""
+    if request.has_consul is None:  # This file outlasts a damaged state.
+        request = dataclasses.replace(request, has_consul=not store.consul_disabled.exists())
+    if state is None:
+        return apply(request, store.name)
+    present = stored_declaration(store, state)
+    return apply(request, store.name, present, has_machines=bool(state.machines))
 
 
 def declared_shape(
     state: ClusterState | None,
-    options: Mapping[str, Any],
+    options: ClusterRequest | Mapping[str, Any],
     name: str,
     *,
     store: ClusterStore | None = None,
 ) -> Shape:
-    """Return the shape that command-line options declare for a cluster.
-
-    Options without a value keep the saved one. As long as the cluster has no machines, every value
-    can change.
-
-    Parameters:
-        store: the cluster's files, which record whether it has Consul.
-    """
-    if options.get("has_consul") is None and store is not None:
-        options = {**options, "has_consul": not store.consul_disabled.exists()}
-    if state is None:
-        return declare(options, None, name)
-    if state.machines:
-        return declare(options, Shape(**state.shape).as_created(), name)
-    new_values = {key: value for key, value in options.items() if value is not None}
-    # These saved values were derived from options that have now changed.
-    outdated_keys = {"managers", "numbers", "leaders"} if "nodes" in new_values else set()
-    outdated_keys |= (
-        {"image", "releases"} if new_values.keys() & {"release", "node_releases"} else set()
-    )
-    saved_values = {key: value for key, value in state.shape.items() if key not in outdated_keys}
-    return declare({**saved_values, **new_values}, None, name)
+    """Return the result of ``requested_declaration`` as a shape."""
+    request = request_of(options, name)
+    if store is not None:
+        return Shape.of(requested_declaration(store, state, request)).as_created()
+    present = Declaration.load(state.declaration) if state else None
+    has_machines = bool(state and state.machines)
+    return Shape.of(apply(request, name, present, has_machines=has_machines)).as_created()
 
 
 GOSSIP_KEY = "consul_gossip_key"

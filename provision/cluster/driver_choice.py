@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.declaration import Declaration
 from provision.cluster.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import INCOMPLETE
@@ -30,7 +31,7 @@ class DriverChoice:
 def select_driver(
     store: ClusterStore,
     state: ClusterState | None,
-    shape: Shape,
+    declaration: Declaration | Shape,
     driver: str | None,
     options: Mapping[str, str],
 ) -> DriverChoice:
@@ -43,9 +44,11 @@ def select_driver(
     Raises:
         UsageError: another driver has created machines, or no driver works.
     """
+    if isinstance(declaration, Shape):
+        declaration = declaration.declaration(store.name)
     requested = None if driver == "auto" else driver
     if state is None or (state.driver == "static" and not state.machines):
-        return DriverChoice(*_new_driver(store.name, shape, requested, options))
+        return DriverChoice(*_new_driver(declaration, requested, options))
     if state.machines:
         return _kept_driver(state, requested)
     # The state omits machines that failed to start, although they may hold data.
@@ -54,12 +57,12 @@ def select_driver(
         machines = [m for m in previous.driver.machines(previous.spec) if m.driver == state.driver]
     except MachineError:
         if previous.driver.check():  # a driver that cannot work must not block all others
-            return DriverChoice(*_new_driver(store.name, shape, requested, options))
+            return DriverChoice(*_new_driver(declaration, requested, options))
         raise
     if any(machine.detail != INCOMPLETE for machine in machines):
         return _kept_driver(state, requested)
     name, reason = _new_driver(
-        store.name, shape, requested or (state.driver if machines else None), options
+        declaration, requested or (state.driver if machines else None), options
     )
     is_same = name == state.driver and options.items() <= state.driver_options.items()
     return DriverChoice(name, reason, None if is_same else previous)
@@ -70,8 +73,8 @@ def remove_failed_attempt(cluster: Cluster) -> None:
     driver = get_driver(cluster.driver.name, cluster.driver_options)
     if driver.name != "vagrant":  # the volumes of removed containers may hold data
         return
-    for spec in cluster.shape.specs(cluster.name):
-        driver.destroy(cluster.spec, spec.name)
+    for name in cluster.declaration.names:
+        driver.destroy(cluster.spec, name)
     driver.cleanup(cluster.spec)
 
 
@@ -85,15 +88,16 @@ def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
 
 
 def _new_driver(
-    cluster: str, shape: Shape, requested: str | None, options: Mapping[str, str]
+    declaration: Declaration, requested: str | None, options: Mapping[str, str]
 ) -> tuple[str, str]:
-    if requested == "static" and shape.nodes:
+    if requested == "static" and declaration.numbered:
         raise UsageError(
             "the static driver creates no machines",
             hint="run `provision up user@address ...` with existing servers",
         )
     if requested:
         return requested, ""
-    if not shape.nodes:
-        return shape.named[0].driver, ""
-    return choose_driver(shape.specs(cluster)[: shape.nodes], shape.subnet, options)
+    if not declaration.numbered and (first := declaration.nodes[0].driver):
+        return first, ""
+    specs = [node.spec() for node in declaration.numbered]
+    return choose_driver(specs, declaration.subnet, options)

@@ -30,8 +30,7 @@ class ClusterMachine:
     @property
     def driver(self) -> str:
         """Return the name of the driver that created the machine."""
-        named = {entry.name: entry.driver for entry in self.cluster.shape.named}
-        return named.get(self.name, self.cluster.driver.name)
+        return self.cluster.declaration.node(self.name).driver or self.cluster.driver.name
 
     def machine(self) -> Machine:
         """Ask the driver for the machine's state, which is ``absent`` if it does not exist."""

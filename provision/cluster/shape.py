@@ -1,47 +1,41 @@
-"""The declared shape of a cluster: the number, size and roles of its nodes."""
+"""``Shape`` and the options of ``up`` as a mapping, for programs that use the Python API.
+
+provision itself works with a ``Declaration`` and a ``ClusterRequest``. This module only converts.
+"""
 
 from __future__ import annotations
 
 import dataclasses
-import itertools
-import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from provision import deprecation
 from provision.access.view import Node
-from provision.errors import UsageError
+from provision.cluster.declaration import FIRST_NAMED_INDEX as FIRST_NAMED_INDEX
+from provision.cluster.declaration import MIN_MEMORY as MIN_MEMORY
+from provision.cluster.declaration import Declaration, DeclaredNode, impossible_node_count
+from provision.cluster.request import DEFAULT_NODES, ClusterRequest, apply, too_many_managers
+from provision.cluster.request import default_managers as default_managers
 from provision.machines.driver import MachineSpec
-from provision.terminal import quantity
+from provision.machines.old_shape import to_declaration, to_shape
+from provision.machines.releases import is_codename
 
-DEFAULT_NODES = 3
+Named = DeclaredNode
 
-MAX_MANAGERS = 7
-"""More managers only slow raft down:
-https://docs.docker.com/engine/swarm/admin_guide/#add-manager-nodes-for-fault-tolerance"""
-
-MIN_MEMORY = 512
-"""The memory in MiB that systemd, dockerd and a Consul server need together."""
-
-_IMAGE_SUFFIXES = (".box", ".qcow2", ".img", ".raw", ".vmdk", ".vdi")
-_CHECKSUM = "#sha"
-"""The beginning of the checksum that may follow an image, as in ``#sha256=HEX``."""
+_ANY_CLUSTER = "cluster"
+"""A shape does not know the name of its cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """A declared cluster.
+    """A declared cluster in numbers. Raises UsageError if it is impossible.
 
     Parameters:
         nodes: number of machines that are named ``CLUSTER-node-N``.
         managers: number of swarm managers, which are the Consul servers too.
-        cpus: CPUs per node.
-        memory: memory per node in MiB.
-        disk: disk size per node in GiB; None for the driver's default.
+        cpus, memory, disk, image: the size in CPUs, MiB and GiB, and the image of these machines.
         subnet: the cluster's network in CIDR notation; None lets the driver choose.
-        image: node image or box; None for the driver's default.
         releases: maps the numbers of nodes that do not use ``image`` to Debian codenames.
         named: machines with custom names. They come after the numbered ones.
         insecure_consul: run Consul without TLS and ACLs, for throw-away labs.
@@ -62,7 +56,7 @@ class Shape:
     subnet: str | None = None
     image: str | None = None
     releases: Mapping[int, str] = field(default_factory=dict)
-    named: Sequence[Named] = ()
+    named: Sequence[DeclaredNode] = ()
     insecure_consul: bool = False
     numbers: Sequence[int] = ()
     leaders: Sequence[int] = ()
@@ -73,161 +67,80 @@ class Shape:
     has_consul: bool = True
 
     def __post_init__(self) -> None:
-        named = tuple(to_named(entry) for entry in self.named)
-        object.__setattr__(self, "named", named)
+        object.__setattr__(self, "named", tuple(map(to_named, self.named)))
         object.__setattr__(self, "numbers", tuple(self.numbers))
         object.__setattr__(self, "leaders", tuple(self.leaders))
-        # The keys are text in the state file, because JSON only allows string keys.
-        releases = {int(index): name for index, name in self.releases.items()}
-        releases = {index: name for index, name in releases.items() if index in self.counted}
+        releases = {int(n): name for n, name in self.releases.items() if int(n) in self.counted}
         object.__setattr__(self, "releases", releases)
-        if self.nodes < (0 if named else 1):
-            raise UsageError(
-                f"a cluster cannot have {self.nodes} nodes", hint="set nodes to at least 1"
-            )
-        if named and self.nodes >= FIRST_NAMED_INDEX:
-            raise UsageError(
-                f"a cluster with named machines cannot have {self.nodes} other nodes",
-                hint=f"set nodes to at most {FIRST_NAMED_INDEX - 1}",
-            )
-        if self.managers < 1:
-            raise UsageError("a cluster needs a manager", hint="set managers to at least 1")
+        if self.nodes < (0 if self.named else 1):
+            raise impossible_node_count(self.nodes)
         if self.managers > self.total:
-            raise _too_many_managers(self.managers, self.total)
-        if self.cpus <= 0:
-            raise UsageError(
-                f"a node cannot have {self.cpus:g} CPUs", hint="set cpus to 1, for example"
-            )
-        if self.memory < MIN_MEMORY:
-            raise UsageError(
-                f"{self.memory} MiB of memory per node is not enough for Docker and Consul",
-                hint=f"set memory to at least {MIN_MEMORY}, or add a unit, as in 2G",
-            )
-        if self.disk is not None and self.disk < 1:
-            raise UsageError(
-                f"a node cannot have {self.disk} GiB of disk", hint="set disk to 10, for example"
-            )
+            raise too_many_managers(self.managers, self.total)
+        self.declaration(_ANY_CLUSTER)
+
+    @classmethod
+    def of(cls, declaration: Declaration) -> Shape:
+        """Return the shape of a declaration."""
+        return cls(**to_shape(declaration.for_state()), has_consul=declaration.has_consul)
+
+    def declaration(self, cluster: str) -> Declaration:
+        """Return the declaration of a cluster with this name and shape."""
+        values = to_declaration(self.for_state(), cluster)
+        return Declaration.load(values, has_consul=self.has_consul)
 
     @classmethod
     @deprecation.keywords(asked="options", before="present")
     def declare(cls, options: Mapping[str, Any], present: Shape | None = None) -> Shape:
-        """Return the shape that options and provision.yaml declare.
-
-        Parameters:
-            options: option values. None keeps the current or default value.
-            present: the cluster's current shape, or None for a new cluster.
-
-        Raises:
-            UsageError: the shape is impossible, or would change existing machines.
-        """
-        options = {key: value for key, value in options.items() if value is not None}
-        _refuse_even_managers(options.get("managers"))
-        if "image" in options:
-            options["image"] = absolute_image(options["image"])
-        if present is None:
-            named = options.get("named", ())
-            options.setdefault("nodes", 0 if named else DEFAULT_NODES)
-            return cls(**{"managers": default_managers(options["nodes"] + len(named)), **options})
-        if "named" in options:
-            options["named"] = add_named(present.named, options["named"])
-        numbers = _resized(present.counted, options.get("nodes", present.nodes))
-        managers = options.pop("managers", None)
-        shape = present._reshaped(numbers, options.pop("named", present.named), managers)
-        shape = dataclasses.replace(shape, **options)
-        present._refuse_changed_machines(shape)
-        return shape
+        """Return the shape that the options of ``up`` make of the present one, if any."""
+        by_name = {
+            key: getattr(present, key, {}) if options.get(key) is None else options[key]
+            for key in ("availability", "labels")
+        }
+        request = request_of({**options, **dict.fromkeys(by_name)}, _ANY_CLUSTER)
+        before = present.declaration(_ANY_CLUSTER) if present else None
+        return dataclasses.replace(cls.of(apply(request, _ANY_CLUSTER, before)), **by_name)
 
     def for_state(self) -> dict[str, Any]:
-        """Return the values that ``state.json`` holds. ``has_consul`` has a file of its own."""
+        """Return the values as in ``ClusterState.shape``."""
         values = dataclasses.asdict(self)
         del values["has_consul"]
         return values
 
     def as_created(self) -> Shape:
-        """Return the shape that an imported cluster has in its home workspace.
-
-        An import stores numbered nodes as existing servers. This converts them back.
-        """
-        numbers = [entry.index for entry in self.named if entry.index < FIRST_NAMED_INDEX]
-        if not numbers:
-            return self
-        named = [entry for entry in self.named if entry.index >= FIRST_NAMED_INDEX]
-        return self._reshaped([*self.counted, *numbers], named, self.managers)
+        """Return the shape that an imported cluster has in its home workspace."""
+        declaration = self.declaration(_ANY_CLUSTER)
+        nodes = [
+            dataclasses.replace(node, driver=None, image=self.image)
+            if node.is_numbered and node.is_server
+            else node
+            for node in declaration.nodes
+        ]
+        return self._changed(declaration.with_nodes(nodes))
 
     def without(self, index: int) -> Shape:
         """Return the shape without a machine. Removing a manager also reduces ``managers``."""
-        numbers = tuple(number for number in self.counted if number != index)
-        named = tuple(entry for entry in self.named if entry.index != index)
-        leaders = [leader for leader in self.manager_indexes if leader != index]
-        return self._reshaped(numbers, named, max(1, len(leaders)))
+        return self._changed(self.declaration(_ANY_CLUSTER).without(self._name(index)))
 
     def with_role(self, index: int, role: str) -> Shape:
         """Return the shape with a machine in another role: ``manager`` or ``worker``."""
-        leaders = {*self.manager_indexes, index} - ({index} if role == "worker" else set())
-        return self.with_managers([number for number in self.indexes if number in leaders])
-
-    def with_availability(self, name: str, availability: str) -> Shape:
-        """Return the shape with a node's availability set to active, pause or drain."""
-        availabilities = {node: value for node, value in self.availability.items() if node != name}
-        if availability != "active":
-            availabilities[name] = availability
-        return dataclasses.replace(self, availability=availabilities)
-
-    def with_labels(self, name: str, labels: Mapping[str, str]) -> Shape:
-        """Return the shape with a node's labels replaced."""
-        node_labels = {node: value for node, value in self.labels.items() if node != name}
-        if labels:
-            node_labels[name] = dict(labels)
-        return dataclasses.replace(self, labels=node_labels)
-
-    def _reshaped(
-        self, numbers: Sequence[int], named: Sequence[Named], managers: int | None
-    ) -> Shape:
-        """Return the shape with a different set of machines.
-
-        Present managers keep their role. If more are needed, the first workers become managers.
-
-        Parameters:
-            managers: the number of managers. None keeps the current number if possible.
-        """
-        is_consecutive = tuple(numbers) == tuple(range(1, len(numbers) + 1))
-        indexes = (*numbers, *(entry.index for entry in named))
-        if managers is None:
-            managers = min(self.managers, len(indexes))
-            managers = _round_down_to_odd(managers) if len(indexes) < self.total else managers
-        if managers > len(indexes):
-            raise _too_many_managers(managers, len(indexes))
-        leaders = [index for index in indexes if index in self.manager_indexes][:managers]
-        workers = [index for index in indexes if index not in leaders]
-        leaders += workers[: managers - len(leaders)]
-        shape = dataclasses.replace(
-            self,
-            nodes=len(numbers),
-            numbers=() if is_consecutive else tuple(numbers),
-            named=tuple(named),
-            managers=managers,
-            leaders=(),
-        )
-        return shape.with_managers([index for index in indexes if index in leaders])
+        return self._changed(self.declaration(_ANY_CLUSTER).with_role(self._name(index), role))
 
     def with_managers(self, leaders: Sequence[int]) -> Shape:
         """Return the shape with exactly these managers."""
-        is_default = tuple(leaders) == self.indexes[: len(leaders)]
-        return dataclasses.replace(
-            self, managers=len(leaders), leaders=() if is_default else tuple(leaders)
-        )
+        names = [self._name(index) for index in leaders]
+        return self._changed(self.declaration(_ANY_CLUSTER).with_managers(names))
 
-    def _refuse_changed_machines(self, shape: Shape) -> None:
-        for name in ("cpus", "memory", "disk", "subnet", "image"):
-            present, declared = getattr(self, name), getattr(shape, name)
-            if name == "image" and is_same_image(present, declared):
-                continue
-            if present != declared and present is not None:
-                raise UsageError(
-                    f"existing nodes have {name} {present}, and cannot be changed to {declared}",
-                    hint=f"set {name} to {present}, or remove the cluster with `provision down` "
-                    "first",
-                )
+    def with_availability(self, name: str, availability: str) -> Shape:
+        """Return the shape with a node's availability set to active, pause or drain."""
+        values = {**self.availability, name: availability}
+        if availability == "active":
+            del values[name]
+        return dataclasses.replace(self, availability=values)
+
+    def with_labels(self, name: str, labels: Mapping[str, str]) -> Shape:
+        """Return the shape with a node's labels replaced."""
+        values = {**self.labels, name: dict(labels)}
+        return dataclasses.replace(self, labels={key: v for key, v in values.items() if v})
 
     @property
     def total(self) -> int:
@@ -251,137 +164,40 @@ class Shape:
 
     def specs(self, cluster: str) -> list[MachineSpec]:
         """Return the specifications of all machines, first those named ``CLUSTER-node-N``."""
-        numbered_specs = [
-            MachineSpec(
-                name=f"{cluster}-node-{index}",
-                index=index,
-                cpus=self.cpus,
-                memory=self.memory,
-                disk=self.disk,
-                image=self.releases.get(index, self.image),
-            )
-            for index in self.counted
-        ]
-        return [*numbered_specs, *(entry.spec() for entry in self.named)]
+        return self.declaration(cluster).specs()
 
     def node(self, spec: MachineSpec, address: str) -> Node:
         """Return a machine as a node with its roles."""
-        is_manager = spec.index in self.manager_indexes
-        default_availability = "drain" if is_manager and self.drain_managers else "active"
-        consul_role = "server" if is_manager else "client"
-        return Node(
-            name=spec.name,
-            address=address,
-            swarm="manager" if is_manager else "worker",
-            consul=consul_role if self.has_consul else "",
-            availability=self.availability.get(spec.name, default_availability),
-        )
+        role = "manager" if spec.index in self.manager_indexes else "worker"
+        availability = self.availability.get(spec.name)
+        node = DeclaredNode(spec.name, spec.index, role=role, availability=availability)
+        return self.declaration(_ANY_CLUSTER).resolve(node, address)
+
+    def _name(self, index: int) -> str:
+        names = {entry.index: entry.name for entry in self.named}
+        return names.get(index, f"{_ANY_CLUSTER}-node-{index}")
+
+    def _changed(self, declaration: Declaration) -> Shape:
+        """Return another shape, with the values that depend on the name of the cluster kept."""
+        shape = Shape.of(declaration)
+        return dataclasses.replace(shape, availability=self.availability, labels=self.labels)
 
 
-def default_managers(nodes: int) -> int:
-    """Return the default number of managers for a number of nodes."""
-    return 3 if nodes >= 3 else 1
+def request_of(options: ClusterRequest | Mapping[str, Any], cluster: str) -> ClusterRequest:
+    """Return the request for the options of ``up``, which may have all fields of ``Shape``."""
+    if isinstance(options, ClusterRequest):
+        return options
+    values = {key: value for key, value in options.items() if value is not None}
+    named = [to_named(entry) for entry in values.pop("named", ())]
+    names = {entry.index: entry.name for entry in named}
+    managers = [names.get(n, f"{cluster}-node-{n}") for n in values.pop("leaders", ())]
+    if releases := values.pop("releases", None):
+        values.setdefault("node_releases", {str(n): text for n, text in releases.items()})
+        if is_codename(values.get("image", "")):
+            values.setdefault("release", values.pop("image"))
+    return ClusterRequest(named=named, **{"manager_names": managers, **values})
 
 
-def absolute_image(image: str | None) -> str | None:
-    """Return an image with an absolute path if it is a file, so that it works in every folder."""
-    if image is None or not _is_file(image):
-        return image
-    path, separator, checksum = image.partition(_CHECKSUM)
-    return f"{Path(os.path.expanduser(path)).absolute()}{separator}{checksum}"  # noqa: PTH111 (keeps an unknown ~user)
-
-
-def is_same_image(first: str | None, second: str | None) -> bool:
-    """Return whether two images are equal. A file may have moved together with its project."""
-    if first and second and _is_file(first) and _is_file(second):
-        return Path(first).name == Path(second).name
-    return first == second
-
-
-def _is_file(image: str) -> bool:
-    """Return whether an image is a path, and not a URL or the name of a box or container image."""
-    path = image.partition(_CHECKSUM)[0]
-    return path.startswith(("/", "./", "../", "~")) or (
-        ":" not in path and path.endswith(_IMAGE_SUFFIXES)
-    )
-
-
-def _round_down_to_odd(limit: int) -> int:
-    """Return the largest odd number up to a limit."""
-    return limit - (limit % 2 == 0)
-
-
-def _resized(numbers: Sequence[int], count: int) -> list[int]:
-    """Return ``count`` numbers: add the lowest free ones, or remove the highest ones."""
-    if count <= len(numbers):
-        return list(numbers)[:count]
-    free_numbers = (number for number in range(1, count + 1) if number not in numbers)
-    return sorted([*numbers, *itertools.islice(free_numbers, count - len(numbers))])
-
-
-def _refuse_even_managers(managers: int | None) -> None:
-    if managers is not None and (managers % 2 == 0 or not 1 <= managers <= MAX_MANAGERS):
-        raise UsageError(
-            f"a cluster cannot have {managers} managers",
-            hint=f"set managers to an odd number from 1 to {MAX_MANAGERS}: 3 tolerate one failure, "
-            "and 5 tolerate two",
-        )
-
-
-def _too_many_managers(managers: int, nodes: int) -> UsageError:
-    return UsageError(
-        f"a cluster of {quantity(nodes, 'node')} cannot have {managers} managers",
-        hint=f"set managers to {default_managers(nodes)}, or nodes to at least {managers}",
-    )
-
-
-FIRST_NAMED_INDEX = 101
-"""The index of the first machine with a custom name. The address of a machine depends on its index,
-so the lower indexes stay free for new numbered nodes."""
-
-
-@dataclass(frozen=True, slots=True)
-class Named:
-    """A machine with a custom name.
-
-    Parameters:
-        driver: the driver that creates it, or ``static`` for an existing server.
-        options: options of the driver, such as the address of a server.
-        tls_sans: additional names and addresses for its certificate.
-    """
-
-    name: str
-    index: int
-    driver: str
-    cpus: float = 2
-    memory: int = 2048
-    disk: int | None = None
-    image: str | None = None
-    options: Mapping[str, str] = field(default_factory=dict)
-    tls_sans: tuple[str, ...] = ()
-
-    def spec(self) -> MachineSpec:
-        return MachineSpec(
-            self.name, self.index, self.cpus, self.memory, self.disk, self.image, self.options
-        )
-
-
-def to_named(entry: Named | Mapping[str, Any]) -> Named:
-    """Convert an entry of the state file to ``Named``, unless it already is one."""
-    if isinstance(entry, Named):
-        return entry
-    return Named(**{**entry, "tls_sans": tuple(entry.get("tls_sans", ()))})
-
-
-def add_named(present: Sequence[Named], new: Sequence[Named]) -> tuple[Named, ...]:
-    """Add machines, or replace those with the same name. A replaced machine keeps its index."""
-    named = {entry.name: entry for entry in present}
-    next_index = max((entry.index for entry in present), default=FIRST_NAMED_INDEX - 1) + 1
-    for entry in new:
-        if entry.name in named:
-            index = named[entry.name].index
-        else:
-            index = next_index
-            next_index += 1
-        named[entry.name] = dataclasses.replace(entry, index=index)
-    return tuple(named.values())
+def to_named(entry: DeclaredNode | Mapping[str, Any]) -> DeclaredNode:
+    """Return an element of ``Shape.named``, which may be given as a mapping."""
+    return entry if isinstance(entry, DeclaredNode) else DeclaredNode(**entry)

@@ -25,7 +25,7 @@ _STOP_AGENTS = (
 
 def refuse_dependent_settings(cluster: Cluster) -> None:
     """Raise UsageError if a cluster without Consul has variables that need Consul."""
-    if cluster.shape.has_consul:
+    if cluster.has_consul:
         return
     variable_sets = [cluster.variables]
     if cluster.store.inventory.exists():

@@ -6,16 +6,19 @@ import dataclasses
 import functools
 import json
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
-from types import NoneType, UnionType
+from types import MappingProxyType, NoneType, UnionType
 from typing import Any, get_args, get_origin, get_type_hints
 
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineSpec
+from provision.machines.old_shape import to_declaration, to_shape
 from provision.transport.target import check_names
 
 Document = dict[str, Any]
+
+_EMPTY: Mapping[str, Any] = MappingProxyType({})
 
 
 def _add_published_ports(document: Document) -> None:
@@ -24,11 +27,16 @@ def _add_published_ports(document: Document) -> None:
         record["endpoint"].setdefault("published", {})
 
 
-MIGRATIONS: Mapping[int, Callable[[Document], None]] = {1: _add_published_ports}
+def _list_nodes(document: Document) -> None:
+    """Format 2 described the nodes in counts and parallel lists."""
+    document["declaration"] = to_declaration(document.pop("shape", {}), document["cluster"])
+
+
+MIGRATIONS: Mapping[int, Callable[[Document], None]] = {1: _add_published_ports, 2: _list_nodes}
 """Functions that change a document of a format into one of the next format.
 
-To change the layout of the state, including the shape, add a function. Exports contain the state,
-so they need a new number too. See docs/reference/formats.md.
+To change the layout of the state, including the declaration, add a function. Exports contain the
+state, so they need a new number too. See docs/reference/formats.md.
 """
 
 VERSION = max(MIGRATIONS) + 1
@@ -43,23 +51,45 @@ class MachineRecord:
     endpoint: Endpoint
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, init=False)
 class ClusterState:
     """The stored state of a cluster. The machines themselves are authoritative.
 
     Parameters:
         driver: name of the driver that created the machines.
         subnet: network in CIDR notation; None until the driver has chosen one.
-        shape: the declared cluster as plain values; only provision.cluster interprets it.
+        shape: the declared cluster as in format 2, in place of ``declaration``.
         machines: all machines that were created completely, by name.
+        declaration: the declared cluster as plain values; only provision.cluster interprets it.
     """
 
     cluster: str
     driver: str
-    driver_options: Mapping[str, str] = field(default_factory=dict)
-    subnet: str | None = None
-    shape: Mapping[str, Any] = field(default_factory=dict)
-    machines: Mapping[str, MachineRecord] = field(default_factory=dict)
+    driver_options: Mapping[str, str]
+    subnet: str | None
+    declaration: Mapping[str, Any]
+    machines: Mapping[str, MachineRecord]
+
+    def __init__(
+        self,
+        cluster: str,
+        driver: str,
+        driver_options: Mapping[str, str] = _EMPTY,
+        subnet: str | None = None,
+        shape: Mapping[str, Any] = _EMPTY,
+        machines: Mapping[str, MachineRecord] = _EMPTY,
+        declaration: Mapping[str, Any] = _EMPTY,
+    ) -> None:
+        if shape is not _EMPTY or declaration is _EMPTY:
+            declaration = to_declaration(shape, cluster)
+        values = (cluster, driver, driver_options, subnet, declaration, machines)
+        for field, value in zip(dataclasses.fields(self), values, strict=True):
+            object.__setattr__(self, field.name, {} if value is _EMPTY else value)
+
+    @property
+    def shape(self) -> Mapping[str, Any]:
+        """Return the declared cluster as in format 2, which are the arguments of ``Shape``."""
+        return to_shape(self.declaration)
 
 
 class StateVersionError(ValueError):
@@ -150,7 +180,8 @@ def load(text: str) -> ClusterState:
             str(name): _record(str(name), record)
             for name, record in document.pop("machines", {}).items()
         }
-        state = ClusterState(**document, machines=machines)
+        declaration = document.pop("declaration")
+        state = ClusterState(**document, shape=_EMPTY, machines=machines, declaration=declaration)
     except (TypeError, KeyError, AttributeError, UsageError) as error:
         raise ValueError(str(error)) from error
     check_types(state, ClusterState, "the state")

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import dataclasses
+from collections.abc import Sequence
+
+from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.machines.installing import how_to_install
 
 HYPERVISORS = tuple(
@@ -13,3 +17,15 @@ HYPERVISORS = tuple(
         "QEMU": ("qemu-system-x86_64", "qemu-system-aarch64"),
     }.items()
 )
+
+
+def add_named(
+    present: Sequence[DeclaredNode], new: Sequence[DeclaredNode]
+) -> tuple[DeclaredNode, ...]:
+    """Add machines, or replace those with the same name. A replaced machine keeps its index."""
+    named = {entry.name: entry for entry in present}
+    for entry in new:
+        last = max((node.index for node in named.values()), default=FIRST_NAMED_INDEX - 1)
+        index = named[entry.name].index if entry.name in named else last + 1
+        named[entry.name] = dataclasses.replace(entry, index=index)
+    return tuple(named.values())

@@ -11,14 +11,15 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster import docker_tls, versions
-from provision.cluster.cluster import Cluster
+from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.creation import create_missing, prepare
+from provision.cluster.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.playbooks import run_playbooks
 from provision.cluster.project_links import linked
+from provision.cluster.request import absolute_image, is_same_image
 from provision.cluster.servers import require_free
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape, absolute_image, is_same_image
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import MachineSpec, Progress
@@ -79,8 +80,8 @@ def create(
         )
     store = ClusterStore(workspace, cluster_name)
     with store.lock(), linked(store):
-        cluster = _declare(store, machine, progress)
-        specs = [spec for spec in cluster.shape.specs(cluster.name) if spec.name == machine.name]
+        cluster = _cluster_with(store, machine, progress)
+        specs = [cluster.declaration.node(machine.name).spec()]
         prepare(cluster, specs, progress)
         if cluster.endpoints and versions.CONSUL not in versions.read(store):
             with SessionPool() as sessions:
@@ -105,40 +106,34 @@ def create(
     return cluster_machine
 
 
-def _declare(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:
-    """Return the cluster with the machine in its shape."""
+def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:
+    """Return the cluster with the machine among its nodes."""
     state = store.read()
-    saved_shape = Shape(**state.shape) if state is not None else None
-    entry = _entry(state, saved_shape, machine, progress)
-    if saved_shape is None:
-        shape = Shape(nodes=0, managers=1, named=(entry,))
-    else:
-        named = [*(other for other in saved_shape.named if other.name != entry.name), entry]
-        named.sort(key=lambda entry: entry.index)
-        has_consul = not store.consul_disabled.exists()
-        shape = dataclasses.replace(saved_shape, named=tuple(named), has_consul=has_consul)
-        if len(saved_shape.manager_indexes) == saved_shape.managers:
-            # The machine may get the index of a removed manager, but must not take over its role.
-            shape = shape.with_managers(saved_shape.manager_indexes)
-    require_free(store, [entry])
-    main_driver = state.driver if state is not None else entry.driver
-    options = state.driver_options if state is not None else {}
-    return Cluster.declared(store, state, shape, main_driver, options, selected_driver=entry.driver)
+    present = stored_declaration(store, state) if state else None
+    node = _node(state, present, machine, progress)
+    require_free(store, [node])
+    declaration = present.with_node(node) if present else Declaration((node,))
+    main_driver = state.driver if state else str(node.driver)
+    options = state.driver_options if state else {}
+    return Cluster.declared(
+        store, state, declaration, main_driver, options, selected_driver=node.driver
+    )
 
 
-def _entry(
-    state: ClusterState | None, shape: Shape | None, machine: MachineOptions, progress: Progress
-) -> Named:
-    """Return the machine's entry in the shape, and refuse changes that need a new machine."""
-    named = {entry.name: entry for entry in shape.named} if shape else {}
-    numbered = {f"{state.cluster}-node-{n}" for n in shape.counted} if shape and state else ()
-    if machine.name in numbered:
+def _node(
+    state: ClusterState | None,
+    present: Declaration | None,
+    machine: MachineOptions,
+    progress: Progress,
+) -> DeclaredNode:
+    """Return the machine as a node, and refuse changes that need a new machine."""
+    nodes = {node.name: node for node in present.nodes} if present else {}
+    saved = nodes.get(machine.name)
+    if saved is not None and saved.is_numbered:
         raise UsageError(
             f"'{machine.name}' is the name of a numbered node",
             hint="run `provision up` to create it",
         )
-    saved_entry = named.get(machine.name)
-    exists = saved_entry is not None and state is not None and machine.name in state.machines
     settings = {
         key: value
         for key in ("cpus", "memory", "disk", "image")
@@ -147,24 +142,27 @@ def _entry(
     if "image" in settings:
         settings["image"] = absolute_image(machine.image)
     driver = machine.driver if machine.driver not in (None, "auto") else None
-    if saved_entry is not None and exists:
-        _refuse_changes(saved_entry, settings, driver)
-        changes = {**settings, "options": {**saved_entry.options, **machine.options}}
+    if saved is not None and state is not None and machine.name in state.machines:
+        _refuse_changes(saved, settings, driver)
+        changes = {**settings, "options": {**saved.options, **machine.options}}
         if machine.tls_sans:
             changes["tls_sans"] = tuple(machine.tls_sans)
-        return dataclasses.replace(saved_entry, **changes)
+        return dataclasses.replace(saved, **changes)
     if driver is None and state is not None and state.driver != "static":
         driver = state.driver
     if driver is None:
         driver, reason = choose_driver([MachineSpec(machine.name, FIRST_NAMED_INDEX, **settings)])
         progress("", f"driver {driver}: {reason}")
-    used_indexes = {entry.index for entry in named.values()}
-    free_index = next(
-        index for index in itertools.count(FIRST_NAMED_INDEX) if index not in used_indexes
-    )
-    return Named(
+    if saved is None:
+        used_indexes = {node.index for node in nodes.values()}
+        index = next(n for n in itertools.count(FIRST_NAMED_INDEX) if n not in used_indexes)
+        saved = DeclaredNode(machine.name, index, role="worker" if nodes else "manager")
+    return DeclaredNode(
         name=machine.name,
-        index=saved_entry.index if saved_entry else free_index,
+        index=saved.index,
+        role=saved.role,
+        availability=saved.availability,
+        labels=saved.labels,
         driver=driver,
         options=dict(machine.options),
         tls_sans=tuple(machine.tls_sans),
@@ -172,14 +170,14 @@ def _entry(
     )
 
 
-def _refuse_changes(saved_entry: Named, settings: Mapping[str, Any], driver: str | None) -> None:
-    changed_keys = [key for key, value in settings.items() if getattr(saved_entry, key) != value]
-    if "image" in changed_keys and is_same_image(saved_entry.image, settings["image"]):
+def _refuse_changes(saved: DeclaredNode, settings: Mapping[str, Any], driver: str | None) -> None:
+    changed_keys = [key for key, value in settings.items() if getattr(saved, key) != value]
+    if "image" in changed_keys and is_same_image(saved.image, settings["image"]):
         changed_keys.remove("image")
-    if driver is not None and driver != saved_entry.driver:
+    if driver is not None and driver != saved.driver:
         changed_keys.append("driver")
     if changed_keys:
         raise UsageError(
-            f"machine '{saved_entry.name}' exists with a different {' and '.join(changed_keys)}",
-            hint=f"choose another name, or run `provision machine rm {saved_entry.name}` first",
+            f"machine '{saved.name}' exists with a different {' and '.join(changed_keys)}",
+            hint="omit these options, or choose another name",
         )

@@ -184,7 +184,7 @@ def engine_variables(machine: ClusterMachine) -> dict[str, Any]:
 def inspection(lookup: ClusterMachine) -> dict[str, Any]:
     """Return all details in the structure of `docker-machine inspect`."""
     endpoint, files = lookup.endpoint, docker_tls.TlsFiles.of(lookup.cluster.store)
-    spec = next(s for s in lookup.cluster.shape.specs(lookup.cluster.name) if s.name == lookup.name)
+    spec = lookup.cluster.declaration.node(lookup.name)
     machine = lookup.machine()
     certificate, key = files.server(lookup.name)
     adopted = lookup.driver == "static"

@@ -56,8 +56,7 @@ def rows(operation: Operation) -> list[Row]:
     counts = Counter(str(task.get("NodeID")) for task in active(tasks(view, manager)))
     consul_states = _consul_states(view)
     member_of = {member.name: member for member in swarm_members}
-    specs = operation.cluster.shape.specs(operation.cluster.name)
-    nodes = [operation.cluster.node(spec.name) for spec in specs]
+    nodes = [operation.cluster.node(name) for name in operation.cluster.declaration.names]
     declared_names = {node.name for node in nodes}
     return [
         *(_row(n, member_of.get(n.name), counts, consul_states.get(n.name)) for n in nodes),

@@ -26,7 +26,7 @@ def promote(operation: Operation, node: Node) -> None:
     """
     parts = cluster_state(operation).parts
     cluster = operation.cluster
-    cluster.shape = cluster.shape.with_role(index_of(operation, node), "manager")
+    cluster.declaration = cluster.declaration.with_role(node.name, "manager")
     cluster.save()
     consul_tls.ensure(cluster)
     converge(operation, parts)
@@ -61,7 +61,7 @@ def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
         consul_departure.leave(operation, node, is_reachable=True, disable=False)
         consul_departure.forget_raft(operation, node)
     cluster = operation.cluster
-    cluster.shape = cluster.shape.with_role(index_of(operation, node), "worker")
+    cluster.declaration = cluster.declaration.with_role(node.name, "worker")
     cluster.save()
     converge(operation, state.parts)
     if state.consul is not None:
@@ -77,8 +77,7 @@ def converge(operation: Operation, parts: list[str]) -> None:
 
 def index_of(operation: Operation, node: Node) -> int:
     """Return the index of a node's machine."""
-    specs = operation.cluster.shape.specs(operation.cluster.name)
-    return next(spec.index for spec in specs if spec.name == node.name)
+    return operation.cluster.declaration.node(node.name).index
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +140,7 @@ def cluster_state(operation: Operation) -> ClusterState:
     if not swarm_exists and len(view.nodes) > 1 and all(map(view.check_connection, view.managers)):
         raise MachineError(
             "no manager answers, so it is unknown whether the swarm and Consul keep their quorum",
-            hint="run `provision up` to start the machines, or `provision down` to remove them all",
+            hint="run `provision up` to start the machines",
         )
     swarm_members = members(view, answering_manager(view)) if swarm_exists else None
     return ClusterState(swarm_members, consul_departure.quorum(view))

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
+from provision.cluster.declaration import Declaration, with_each_node
 from provision.cluster.grants import Grant, Grants
 from provision.cluster.machine.engine_options import VARIABLES
 from provision.cluster.sharing import sealed
@@ -95,12 +96,10 @@ def _portable_state(state: ClusterState, cluster: Cluster | None) -> ClusterStat
         )
         for name, record in state.machines.items()
     }
-    shape = dict(state.shape)
-    shape["named"] = [
-        {**entry, "options": _without_key(entry.get("options", {}))}
-        for entry in shape.get("named", ())
-    ]
-    return dataclasses.replace(state, shape=shape, machines=machines)
+    return with_each_node(
+        dataclasses.replace(state, machines=machines),
+        lambda node: dataclasses.replace(node, options=_without_key(node.options)),
+    )
 
 
 def _has_own_key(endpoint: Endpoint, cluster: Cluster) -> bool:
@@ -192,7 +191,8 @@ class Bundle:
                 {str(path): str(text) for path, text in document["files"].items()},
                 tuple(map(str, document["ssh_keys"])),
             )
-        except (ValueError, KeyError, TypeError, AttributeError) as error:
+            Declaration.load(bundle.state.declaration)
+        except (ValueError, KeyError, TypeError, AttributeError, UsageError) as error:
             raise DataError(f"the export is not valid: {error}") from None
         for path in bundle.files:
             if not _PATH.fullmatch(path):

@@ -16,8 +16,8 @@ import yaml
 
 from provision.cluster import project_file
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
+from provision.cluster.declaration import Declaration
 from provision.cluster.grants import Grants
-from provision.cluster.shape import Shape
 from provision.cluster.sharing import origin, sealed
 from provision.cluster.sharing.exporting import SECRETS, Bundle, export
 from provision.cluster.sharing.importing import import_cluster
@@ -51,7 +51,11 @@ def assert_contains(new: Any, old: Any, path: str = "") -> None:
 
 
 def assert_same_state(new: str, old: str) -> None:
-    assert_contains(json.loads(new), {**json.loads(old), "version": state.VERSION})
+    document = {**json.loads(new), "shape": json.loads(json.dumps(state.load(new).shape))}
+    expected = {**json.loads(old), "version": state.VERSION}
+    if expected["shape"].get("leaders") == [1]:  # An import has spelled out the default.
+        expected["shape"]["leaders"] = []
+    assert_contains(document, expected)
 
 
 def save(root: Path) -> None:
@@ -76,11 +80,8 @@ def layout(kind: Any) -> dict[str, str]:
 
 def layouts() -> dict[str, dict[str, str]]:
     """Return the layouts that this version writes, by the name and number of their format."""
-    unstored = {f"Shape.{f.name}" for f in dataclasses.fields(Shape)} - {
-        f"Shape.{name}" for name in Shape().for_state()
-    }
-    shape = {name: kind for name, kind in layout(Shape).items() if name not in unstored}
-    folder = layout(state.ClusterState) | shape | layout(origin.Origin)
+    folder = layout(state.ClusterState) | layout(Declaration) | layout(origin.Origin)
+    del folder["Declaration.has_consul"]  # It has a file of its own.
     bundle = {name: kind for name, kind in layout(Bundle).items() if name not in folder}
     return {
         f"state {state.VERSION}": folder,
@@ -137,7 +138,7 @@ def test_a_saved_state_keeps_every_value(release: str, workspace: str, tmp_path:
 def test_labels_grants_and_settings_are_read(release: str, tmp_path: Path) -> None:
     unpack(release, "docker", tmp_path)
     cluster = Cluster.open(tmp_path, CLUSTER)
-    assert cluster.shape.labels == {f"{CLUSTER}-node-1": {"disk": "ssd"}}
+    assert cluster.declaration.node(f"{CLUSTER}-node-1").labels == {"disk": "ssd"}
     grants = Grants(cluster.store).all()
     assert [(grant.name, len(grant.ssh_keys), grant.revoked) for grant in grants] == [
         ("ann", 1, False),

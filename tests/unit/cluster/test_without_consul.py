@@ -61,7 +61,7 @@ def test_other_spellings_are_corrected(tmp_path: Path, text: str) -> None:
 def test_the_state_has_the_same_layout_as_with_consul(cluster: Cluster, tmp_path: Path) -> None:
     other = make_cluster(tmp_path / "other", has_consul=True)
     assert cluster.store.state_file.read_text() == other.store.state_file.read_text()
-    assert "has_consul" not in json.loads(cluster.store.state_file.read_text())["shape"]
+    assert "has_consul" not in json.loads(cluster.store.state_file.read_text())["declaration"]
 
 
 def test_the_declaration_stays_until_an_option_changes_it(cluster: Cluster) -> None:

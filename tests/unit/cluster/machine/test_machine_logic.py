@@ -12,7 +12,7 @@ import pytest
 
 from provision.cluster import servers
 from provision.cluster.machine import shell_env, transfer
-from provision.cluster.machine.create import MachineOptions, _declare
+from provision.cluster.machine.create import MachineOptions, _cluster_with
 from provision.cluster.machine.engine_options import engine_variables
 from provision.cluster.machine.view import STATES, aligned, render
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
@@ -193,4 +193,4 @@ def test_a_new_machine_does_not_take_the_role_of_a_manager(tmp_path: Path) -> No
     shape = Shape(nodes=0, managers=1, named=(Named("old", 102, "static"),))
     cluster = static_cluster(tmp_path, {"old": Endpoint("192.0.2.1", "root")}, shape)
     machine = MachineOptions("new", "static", options={"address": "192.0.2.2"})
-    assert _declare(cluster.store, machine, print).shape.manager_indexes == (102,)
+    assert _cluster_with(cluster.store, machine, print).shape.manager_indexes == (102,)

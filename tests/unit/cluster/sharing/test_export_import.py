@@ -250,7 +250,7 @@ def test_the_state_in_an_export_has_no_templates(cluster: Cluster) -> None:
     """Labels of nodes become variables in the inventory."""
     document = json.loads(sealed.unseal(exported(cluster), PASSPHRASE))
     state = json.loads(document["state"])
-    state["shape"]["labels"] = {"lab-node-1": {"a": "{{ lookup('pipe', 'id') }}"}}
+    state["declaration"]["nodes"][0]["labels"] = {"a": "{{ lookup('pipe', 'id') }}"}
     document["state"] = json.dumps(state)
     with pytest.raises(DataError, match="a template in state"):
         Bundle.load(json.dumps(document).encode())

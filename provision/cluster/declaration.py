@@ -1,0 +1,280 @@
+"""The model of a cluster: a list of nodes, and the settings that apply to all of them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from provision.access.view import Node
+from provision.errors import UsageError, did_you_mean
+from provision.machines.driver import MachineSpec
+from provision.machines.releases import release
+from provision.machines.state import ClusterState, check_types
+
+MIN_MEMORY = 512
+"""The memory in MiB that systemd, dockerd and a Consul server need together."""
+
+FIRST_NAMED_INDEX = 101
+"""The index of the first machine with a custom name. The address of a machine depends on its index,
+so the lower indexes stay free for new numbered nodes."""
+
+
+@dataclass(frozen=True, slots=True)
+class DeclaredNode:
+    """A node of a cluster. Its machine may not exist yet.
+
+    Parameters:
+        index: unique in the cluster. It determines the order of nodes, and the address of a
+            machine that a driver creates.
+        driver: the driver that creates the machine, ``static`` for an existing server, or None for
+            the cluster's driver.
+        cpus, memory, disk, image: see ``MachineSpec``.
+        options: options of the driver, such as the address of a server.
+        tls_sans: additional names and addresses for its certificate.
+        role: ``manager`` or ``worker``. Managers are the Consul servers too.
+        availability: ``active``, ``pause`` or ``drain``; None for the default of its role.
+        labels: its labels in the swarm.
+        is_numbered: whether it is one of the nodes ``CLUSTER-node-N`` that ``--nodes`` counts.
+    """
+
+    name: str
+    index: int
+    driver: str | None = None
+    cpus: float = 2
+    memory: int = 2048
+    disk: int | None = None
+    image: str | None = None
+    options: Mapping[str, str] = field(default_factory=dict)
+    tls_sans: tuple[str, ...] = ()
+    role: str = "worker"
+    availability: str | None = None
+    labels: Mapping[str, str] = field(default_factory=dict)
+    is_numbered: bool = False
+
+    def __post_init__(self) -> None:
+        if isinstance(self.tls_sans, list):  # JSON has no tuples.
+            object.__setattr__(self, "tls_sans", tuple(self.tls_sans))
+        if self.role not in ("manager", "worker"):
+            raise UsageError(f"{self.name} cannot have the role {self.role!r}")
+
+    @property
+    def is_manager(self) -> bool:
+        return self.role == "manager"
+
+    @property
+    def is_server(self) -> bool:
+        """Return whether the machine is an existing server, which provision never destroys."""
+        return self.driver == "static"
+
+    def spec(self) -> MachineSpec:
+        """Return the machine's description for its driver."""
+        return MachineSpec(
+            self.name, self.index, self.cpus, self.memory, self.disk, self.image, self.options
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class NodeDefaults:
+    """The size and the image of new numbered nodes, as in ``MachineSpec``."""
+
+    cpus: float = 2
+    memory: int = 2048
+    disk: int | None = None
+    image: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.cpus <= 0:
+            raise UsageError(
+                f"a node cannot have {self.cpus:g} CPUs", hint="set cpus to 1, for example"
+            )
+        if self.memory < MIN_MEMORY:
+            raise UsageError(
+                f"{self.memory} MiB of memory per node is not enough for Docker and Consul",
+                hint=f"set memory to at least {MIN_MEMORY}, or add a unit, as in 2G",
+            )
+        if self.disk is not None and self.disk < 1:
+            raise UsageError(
+                f"a node cannot have {self.disk} GiB of disk", hint="set disk to 10, for example"
+            )
+
+    def node(self, cluster: str, number: int) -> DeclaredNode:
+        """Return a new numbered worker."""
+        name = f"{cluster}-node-{number}"
+        return DeclaredNode(name, number, **dataclasses.asdict(self), is_numbered=True)
+
+
+@dataclass(frozen=True, slots=True)
+class Declaration:
+    """A declared cluster. Raises UsageError if it is impossible.
+
+    Parameters:
+        nodes: all nodes. They are sorted by index.
+        subnet: the cluster's network in CIDR notation; None lets the driver choose.
+        has_consul: whether Consul is installed, formed and checked.
+        insecure_consul: run Consul without TLS and ACLs, for throw-away labs.
+        drain_managers: run no tasks on managers that have no availability of their own.
+        autolock: require the swarm's key when a manager restarts; None leaves it unchanged.
+    """
+
+    nodes: tuple[DeclaredNode, ...]
+    defaults: NodeDefaults = field(default_factory=NodeDefaults)
+    subnet: str | None = None
+    has_consul: bool = True
+    insecure_consul: bool = False
+    drain_managers: bool = False
+    autolock: bool | None = None
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "nodes", tuple(sorted(self.nodes, key=lambda node: node.index)))
+        if not self.nodes:
+            raise impossible_node_count(0)
+        if len({node.index for node in self.nodes}) < len(self.nodes):
+            raise UsageError(
+                f"a cluster with named machines cannot have {len(self.numbered)} other nodes",
+                hint=f"set nodes to at most {FIRST_NAMED_INDEX - 1}",
+            )
+        if not self.managers:
+            raise UsageError("a cluster needs a manager", hint="set managers to at least 1")
+
+    @classmethod
+    def load(cls, values: Mapping[str, Any], *, has_consul: bool = True) -> Declaration:
+        """Return the declaration that ``for_state`` has converted.
+
+        Raises:
+            TypeError, ValueError, KeyError, UsageError: the values are not valid.
+        """
+        parts = {
+            "nodes": tuple(DeclaredNode(**node) for node in values["nodes"]),
+            "defaults": NodeDefaults(**values["defaults"]),
+        }
+        declaration = cls(**{**values, **parts}, has_consul=has_consul)
+        check_types(declaration, cls, "the declaration")
+        return declaration
+
+    def for_state(self) -> dict[str, Any]:
+        """Return the values that ``state.json`` holds. ``has_consul`` has a file of its own."""
+        values = dataclasses.asdict(self)
+        del values["has_consul"]
+        return values
+
+    @property
+    def names(self) -> list[str]:
+        return [node.name for node in self.nodes]
+
+    @property
+    def managers(self) -> list[DeclaredNode]:
+        return [node for node in self.nodes if node.is_manager]
+
+    @property
+    def numbered(self) -> list[DeclaredNode]:
+        """Return the nodes that ``--nodes`` counts."""
+        return [node for node in self.nodes if node.is_numbered]
+
+    @property
+    def servers(self) -> list[DeclaredNode]:
+        """Return the existing servers. All nodes of an imported cluster count as such."""
+        return [node for node in self.nodes if node.is_server]
+
+    def specs(self) -> list[MachineSpec]:
+        """Return the descriptions of all machines for their drivers."""
+        return [node.spec() for node in self.nodes]
+
+    def node(self, name: str) -> DeclaredNode:
+        """Return a node by its name. Raises UsageError if there is none."""
+        for node in self.nodes:
+            if node.name == name:
+                return node
+        raise UsageError(
+            f"the cluster has no node '{name}'",
+            hint=did_you_mean(name, self.names) or f"use one of: {', '.join(self.names)}",
+        )
+
+    def resolve(self, node: DeclaredNode, address: str = "") -> Node:
+        """Return a node with the roles and the availability that follow from the declaration."""
+        consul_role = "server" if node.is_manager else "client"
+        return Node(
+            name=node.name,
+            address=address,
+            swarm=node.role,
+            consul=consul_role if self.has_consul else "",
+            availability=node.availability or self._default_availability(node),
+        )
+
+    def with_nodes(self, nodes: Iterable[DeclaredNode]) -> Declaration:
+        """Return the declaration with exactly these nodes."""
+        return dataclasses.replace(self, nodes=tuple(nodes))
+
+    def with_node(self, new: DeclaredNode) -> Declaration:
+        """Return the declaration with a node added, or in place of the one with its name."""
+        return self.with_nodes([*(node for node in self.nodes if node.name != new.name), new])
+
+    def without(self, name: str) -> Declaration:
+        """Return the declaration without a node. The first worker succeeds the last manager."""
+        nodes = [node for node in self.nodes if node.name != name]
+        if nodes and not any(node.is_manager for node in nodes):
+            nodes[0] = dataclasses.replace(nodes[0], role="manager")
+        return self.with_nodes(nodes)
+
+    def with_role(self, name: str, role: str) -> Declaration:
+        """Return the declaration with a node in another role: ``manager`` or ``worker``."""
+        return self.with_node(dataclasses.replace(self.node(name), role=role))
+
+    def with_managers(self, names: Collection[str]) -> Declaration:
+        """Return the declaration with exactly these managers. Their number may be even."""
+        for name in names:
+            self.node(name)
+        return self.with_nodes(with_roles(self.nodes, names))
+
+    def with_availability(self, name: str, availability: str) -> Declaration:
+        """Return the declaration with a node's availability set to active, pause or drain."""
+        node = self.node(name)
+        # An ordinary node must follow a later --drain-managers, even if it was drained for a while.
+        is_ordinary = availability == self._default_availability(node) == "active"
+        own_value = None if is_ordinary else availability
+        return self.with_node(dataclasses.replace(node, availability=own_value))
+
+    def with_labels(self, name: str, labels: Mapping[str, str]) -> Declaration:
+        """Return the declaration with a node's labels replaced."""
+        return self.with_node(dataclasses.replace(self.node(name), labels=dict(labels)))
+
+    def with_release(self, name: str, text: str) -> Declaration:
+        """Return the declaration with another Debian release for the next machine of a node.
+
+        Raises:
+            UsageError: the release does not exist, or the node is a named machine.
+        """
+        codename, node = release(text), self.node(name)
+        if not node.is_numbered:
+            raise UsageError(
+                f"the release of {name} cannot be selected, because it is not a numbered node",
+                hint="run `provision machine create --image` to select the image of a named "
+                "machine",
+            )
+        return self.with_node(dataclasses.replace(node, image=codename))
+
+    def _default_availability(self, node: DeclaredNode) -> str:
+        return "drain" if node.is_manager and self.drain_managers else "active"
+
+
+def with_roles(nodes: Iterable[DeclaredNode], managers: Collection[str]) -> list[DeclaredNode]:
+    """Return the nodes as managers if ``managers`` has their name, and otherwise as workers."""
+    return [
+        dataclasses.replace(node, role="manager" if node.name in managers else "worker")
+        for node in nodes
+    ]
+
+
+def with_each_node(
+    state: ClusterState, change: Callable[[DeclaredNode], DeclaredNode]
+) -> ClusterState:
+    """Return a stored state in which a function has replaced each declared node."""
+    declaration = Declaration.load(state.declaration)
+    changed = declaration.with_nodes(map(change, declaration.nodes))
+    return dataclasses.replace(state, declaration=changed.for_state())
+
+
+def impossible_node_count(count: int) -> UsageError:
+    """Return the error for a cluster with too few nodes."""
+    return UsageError(f"a cluster cannot have {count} nodes", hint="set nodes to at least 1")
