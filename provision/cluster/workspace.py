@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from provision import whole_file
 from provision.errors import UsageError
 from provision.machines.places import (
     INVENTORY,
@@ -101,7 +102,7 @@ def select_cluster(name: str | None) -> None:
         file.unlink(missing_ok=True)
         return
     file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    file.write_text(f"{name}\n", encoding="utf-8")
+    whole_file.write(file, f"{name}\n", mode=whole_file.ORDINARY)
 
 
 def _project_folder() -> Path | None:

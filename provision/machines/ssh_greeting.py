@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import base64
 import socket
-import time
 
 from provision.transport.known_hosts import fingerprint as blob_fingerprint
+from provision.waiting import attempts
 
 TIMEOUT = 5.0
 """Timeout in seconds for each step."""
@@ -26,9 +26,9 @@ def ssh_problem(
         retry_for: seconds during which to retry.
         greeting_timeout: seconds to wait for the greeting after the connection is established.
     """
-    deadline = time.monotonic() + retry_for
-    while (problem := _try_once(address, port, greeting_timeout)) and time.monotonic() <= deadline:
-        time.sleep(0.1)
+    for _ in attempts(retry_for, 0.1):
+        if not (problem := _try_once(address, port, greeting_timeout)):
+            break
     return problem
 
 

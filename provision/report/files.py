@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from pathlib import Path
 
+from provision import whole_file
 from provision.errors import ProvisionError
 
 
@@ -37,15 +37,7 @@ def write_file(path: Path, text: str) -> None:
             with path.open("a", encoding="utf-8", errors="replace") as stream:
                 stream.write(text)
             return
-        handle, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-        try:
-            with os.fdopen(handle, "w", encoding="utf-8", errors="replace") as stream:
-                stream.write(text)
-                os.fchmod(stream.fileno(), 0o666 & ~_umask())
-            Path(name).replace(path)
-        except BaseException:
-            Path(name).unlink(missing_ok=True)
-            raise
+        whole_file.write(path, text.encode(errors="replace"), mode=whole_file.ORDINARY)
     except OSError as error:
         raise write_error(path, error) from None
 
@@ -53,12 +45,6 @@ def write_file(path: Path, text: str) -> None:
 def _is_stream(path: Path) -> bool:
     """Return whether a path is a device such as /dev/stdout or a pipe, which cannot be replaced."""
     return path.parent in (Path("/dev"), Path("/dev/fd")) or path.is_fifo()
-
-
-def _umask() -> int:
-    mask = os.umask(0o077)
-    os.umask(mask)
-    return mask
 
 
 def write_error(path: Path, error: OSError) -> ProvisionError:

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import json
 import logging
-import os
-import tempfile
 import threading
 import time
 from collections.abc import Mapping
@@ -17,6 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 from urllib.parse import quote
+
+from provision import whole_file
 
 
 class FactCache(Protocol):
@@ -61,10 +61,7 @@ class FactFiles:
     def write(self, host: str, facts: Mapping[str, Any]) -> None:
         try:
             self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-            handle, name = tempfile.mkstemp(dir=self.folder, prefix=".facts")
-            with os.fdopen(handle, "w", encoding="utf-8") as file:
-                json.dump(_plain_facts(facts), file)
-            Path(name).replace(self._path(host))
+            whole_file.write(self._path(host), json.dumps(_plain_facts(facts)))
         except OSError as error:
             logging.getLogger(__name__).warning(
                 "[WARNING]: cannot save the facts of %s in %s: %s", host, self.folder, error

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 from typing import IO, Any, BinaryIO
 
+from provision import whole_file
 from provision.agent.docker.registries import full_name
 from provision.errors import UsageError
 
@@ -72,21 +73,14 @@ def pack(name: str, tree: Tree, settings: Settings, archive: Path) -> str:
     if not (tree.files or tree.texts):
         raise UsageError("there is nothing to pack", hint="use --program, --deb, --wheel or --add")
     try:
+        archive.absolute().parent.stat()  # A mistyped folder is an error, and is not created.
         with (
             tempfile.TemporaryFile() as layer,
-            tempfile.NamedTemporaryFile(dir=archive.absolute().parent, delete=False) as file,
+            whole_file.replacing(archive, mode=whole_file.ORDINARY) as temporary,
+            temporary.open("wb") as file,
         ):
-            try:
-                tree.write(layer)
-                image_id = _write(full_name(name), layer, settings, file)
-                file.close()
-                # Temporary files are private. Apply the default permissions instead.
-                mask = os.umask(0)
-                os.umask(mask)
-                Path(file.name).chmod(0o666 & ~mask)
-                Path(file.name).replace(archive)
-            finally:
-                Path(file.name).unlink(missing_ok=True)
+            tree.write(layer)
+            image_id = _write(full_name(name), layer, settings, file)
     except OSError as error:
         raise UsageError(f"cannot write {archive}: {error.strerror}") from None
     return image_id

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,6 +20,7 @@ from provision.compose import Source, load_stack
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
 from provision.transport.pool import SessionPool
+from provision.waiting import attempts
 
 STDIN = "-"
 
@@ -134,8 +134,7 @@ def require_open_ports(
         for port in (service.get("Endpoint") or {}).get("Ports") or ()
         if port["Protocol"] == "tcp" and port.get("PublishedPort")
     }
-    deadline = time.monotonic() + timeout
-    while ports:
+    for elapsed in attempts(timeout) if ports else ():
         open_ports = _open_ports(view, sorted({str(port) for port, _ in ports}))
         for (port, mode), service in list(ports.items()):
             closed_nodes = [
@@ -143,7 +142,7 @@ def require_open_ports(
             ]
             if not closed_nodes or (mode == "host" and len(closed_nodes) < len(open_ports)):
                 del ports[port, mode]
-            elif time.monotonic() >= deadline:
+            elif elapsed >= timeout:
                 logs_hint = (
                     f"run `provision docker service logs {service}` to see the program's output"
                 )
@@ -152,7 +151,8 @@ def require_open_ports(
                     f"connections on {', '.join(sorted(closed_nodes))}",
                     hint=f"{logs_hint}; {_INGRESS_HINT}" if mode == "ingress" else logs_hint,
                 )
-        time.sleep(0.5 if ports else 0)
+        if not ports:
+            return
 
 
 _INGRESS_HINT = (

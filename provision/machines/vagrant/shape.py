@@ -18,6 +18,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from provision import whole_file
 from provision.errors import DataError, Location
 from provision.machines import subnets
 from provision.machines.driver import ClusterSpec, MachineSpec
@@ -80,7 +81,7 @@ class ShapeFolder:
             return ()
 
     def pin(self, name: str, keys: Sequence[str]) -> None:
-        self._keys(name).write_text("".join(f"{key}\n" for key in keys), encoding="ascii")
+        _replace(self._keys(name), "".join(f"{key}\n" for key in keys))
 
     def forget(self, name: str) -> None:
         """Remove the files of a machine."""
@@ -100,9 +101,7 @@ class ShapeFolder:
 
 def _replace(path: Path, text: str) -> None:
     """Replace a file atomically: Vagrant may be reading it for another machine."""
-    temporary = path.with_name(f".{path.name}.new")
-    temporary.write_text(text, encoding="utf-8")
-    temporary.replace(path)
+    whole_file.write(path, text, mode=whole_file.ORDINARY)
 
 
 def mark(cluster: ClusterSpec) -> str:

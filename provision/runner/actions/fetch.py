@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import os
-import tempfile
 from pathlib import Path
 
+from provision import whole_file
 from provision.agent.spec import Param, Spec
 from provision.errors import TaskFailed
 from provision.runner.context import Action, TaskContext
@@ -87,10 +87,7 @@ def _write(dest: Path, content: bytes) -> None:
     """Replace a file atomically, so that other programs never read a partial file."""
     try:
         dest.parent.mkdir(parents=True, exist_ok=True)
-        handle, name = tempfile.mkstemp(dir=dest.parent, prefix="." + dest.name)
-        with os.fdopen(handle, "wb") as file:
-            file.write(content)
-        Path(name).replace(dest)
+        whole_file.write(dest, content)
     except OSError as error:
         raise TaskFailed(f"cannot write {dest}: {error.strerror or error}") from None
 

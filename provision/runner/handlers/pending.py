@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from provision import whole_file
 from provision.playbook.model import Play
 
 Notifications = Mapping[int, list[str]]
@@ -83,10 +84,8 @@ class PendingHandlers:
                 for folder in list(file.parents)[:2]:
                     folder.rmdir()
                 return
-            temporary_file = file.with_name(f".{file.name}.{os.getpid()}")
-            with open(_open_private(temporary_file), "w", encoding="utf-8") as stream:
-                stream.writelines(_line(*key, names) for key, names in self._pending.items())
-            temporary_file.replace(file)
+            lines = (_line(*key, names) for key, names in self._pending.items())
+            whole_file.write(file, "".join(lines))
 
     def _set(self, play: str, host: str, notifications: Notifications) -> None:
         if notifications:

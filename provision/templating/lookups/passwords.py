@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import secrets
 import string
-import tempfile
 import threading
 from pathlib import Path
 from typing import Any
 
+from provision import whole_file
 from provision.errors import TemplateError, did_you_mean
 from provision.templating.crypt import hash_password, salt_length
 from provision.templating.lookups.base import Lookup, Request
@@ -84,11 +84,7 @@ def _stored(path: Path) -> tuple[str | None, str | None, str | None]:
 
 def _store(path: Path, content: str) -> None:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    # The folder may be /tmp, where others could create a file with a predictable name first.
-    handle, temporary_path = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-    with os.fdopen(handle, "w", encoding="utf-8") as file:
-        file.write(content + "\n")
-    Path(temporary_path).replace(path)
+    whole_file.write(path, content + "\n")
 
 
 def _alphabet(chars: Any) -> str:

@@ -5,11 +5,11 @@ API: https://developer.hashicorp.com/consul/api-docs
 
 from __future__ import annotations
 
-import time
 from json import loads
 from typing import Any
 
 from provision.access.view import ClusterView, HttpRequest, HttpResponse, NoAnswer, Node
+from provision.waiting import attempts
 
 API = "http://127.0.0.1:8500"
 
@@ -72,8 +72,7 @@ def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
         NoAnswer: there is no report.
     """
     path, action = "/v1/operator/autopilot/health", "read the health of Consul's servers"
-    deadline = time.monotonic() + FIRST_REPORT_TIMEOUT
-    while True:
+    for _ in attempts(FIRST_REPORT_TIMEOUT, 0.2):
         # The status is 429 while a server is unhealthy.
         body = text(view, node, path, action=action, any_status=True)
         try:
@@ -82,8 +81,9 @@ def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
                 return health
         except (ValueError, KeyError, TypeError):
             raise NoAnswer.for_action(action, node, body.strip()[:200]) from None
-        if time.monotonic() > deadline or view.given_up.wait(0.2):
-            raise NoAnswer.for_action(action, node, "autopilot has not checked them yet")
+        if view.given_up.is_set():
+            break
+    raise NoAnswer.for_action(action, node, "autopilot has not checked them yet")
 
 
 def _request(

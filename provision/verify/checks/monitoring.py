@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from provision.access.view import ClusterView, Finding, HttpRequest, Node
 from provision.verify.checks.base import Check, check
+from provision.waiting import attempts
 
 PORT = 9090
 """The port on the loopback interface of the node that Prometheus runs on."""
@@ -67,13 +67,11 @@ def collected_health(
     Parameters:
         timeout, interval: in seconds.
     """
-    deadline = time.monotonic() + timeout
-    while True:
+    for _ in attempts(timeout, interval):
         errors = health(view, prometheus)
-        has_new_targets = any(NOT_COLLECTED in jobs.values() for jobs in errors.values())
-        if not has_new_targets or time.monotonic() > deadline:
-            return errors
-        time.sleep(interval)
+        if not any(NOT_COLLECTED in jobs.values() for jobs in errors.values()):
+            break
+    return errors
 
 
 def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
