@@ -133,9 +133,16 @@ def survey(requests: Dict[str, Any]) -> Dict[str, Any]:
     return parts.survey(requests)
 
 
+def restart(step: str, arguments: List[Any]) -> Any:
+    """Run a step of a restart of Docker. See ``provision.agent.restart``."""
+    from provision.agent.restart import STEPS
+
+    return STEPS[step](*arguments)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
-    for function in (open_port, validity, answers_plain_rpc, consul_addresses, survey)
+    for function in (open_port, validity, answers_plain_rpc, consul_addresses, survey, restart)
 }
 
 SPEC = Spec(

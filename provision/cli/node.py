@@ -10,7 +10,7 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_operation
+from provision.cli.operation import confirm, consent, delete_volumes_option, open_operation
 from provision.cli.output import table
 from provision.errors import UsageError
 
@@ -182,14 +182,18 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     help="Remove the node even if it does not respond, or if the cluster loses fault tolerance.",
 )
 @yes_option
+@delete_volumes_option
 @timeout_option
 @common_options
 @click.pass_context
-def remove(ctx: click.Context, /, node: str, force: bool, yes: bool, timeout: float) -> None:
+def remove(
+    ctx: click.Context, /, node: str, force: bool, yes: bool, delete_volumes: bool, timeout: float
+) -> None:
     """Remove a node from the cluster and destroy its machine.
 
     The node is drained first, and leaves the swarm and Consul. An adopted server is not destroyed.
-    Refuses if the cluster would lose quorum, even with --force.
+    Refuses if the cluster would lose quorum, or if a service cannot run on another node, even with
+    --force.
 
     If this command is interrupted, run it again to continue.
     """
@@ -198,8 +202,8 @@ def remove(ctx: click.Context, /, node: str, force: bool, yes: bool, timeout: fl
 
     with open_operation(ctx, Operation, complete=False) as operation:
         target = operation.cluster.node(node)
-        _confirm_loss([f"{target.name}: its machine with all its volumes"], yes=yes)
-        remove(operation, target, force=force, wait=timeout)
+        answers = consent(yes=yes, delete_volumes=delete_volumes)
+        remove(operation, target, force=force, wait=timeout, consent=answers)
         update_consul(operation)
 
 

@@ -2,72 +2,163 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from provision.cli.context import common_options, settings
-from provision.cli.operation import confirm
+from provision.cli.operation import delete_volumes_option
 from provision.cli.output import heading, steps, table
-from provision.cli.shape_options import shape_from, shape_options, up_command
-from provision.terminal import quantity
+from provision.cli.shape_options import pairs, request_from, shape_options, up_command
+from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cluster.plan import Plan
+    from provision.cluster.request import ClusterRequest
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_OPTIONS = (
+    shape_options,
+    click.option(
+        "--driver", metavar="NAME", help="Driver that creates the machines. [default: auto]"
+    ),
+    click.option(
+        "--driver-option",
+        "driver_options",
+        multiple=True,
+        metavar="NAME=VALUE",
+        help="Set an option of the driver. Repeatable.",
+    ),
+    click.option("--no-install", is_flag=True, help="Create machines without Docker and Consul."),
+    click.option("-y", "--yes", is_flag=True, help="Remove and demote nodes without asking."),
+    delete_volumes_option,
+    click.option(
+        "--timeout",
+        type=float,
+        default=180,
+        metavar="SECONDS",
+        show_default=True,
+        help="Time for tasks to leave a node that is removed or restarted.",
+    ),
+    extra_vars_option,
+)
+
+
+def up_options(function: F) -> F:
+    """Add the options that `up` and `plan` share."""
+    for option in reversed(_OPTIONS):
+        function = option(function)
+    return function
+
+
+def up_arguments(
+    ctx: click.Context, options: Mapping[str, Any]
+) -> tuple[ClusterRequest, dict[str, Any]]:
+    """Return the request and the keyword arguments that the functions ``up`` and ``plan`` share."""
+    project, shape = settings(ctx).project, dict(options)
+    if shape["servers"]:  # They replace those of provision.yaml.
+        project = dataclasses.replace(project, servers=())
+    driver_options = pairs(shape.pop("driver_options"), "--driver-option")
+    arguments = {
+        "driver": shape.pop("driver") or project.driver,
+        "driver_options": {**project.driver_options, **driver_options},
+        "install": not shape.pop("no_install"),
+        "variables": parse_extra_vars(shape.pop("extra_vars")),
+        "project": project,
+    }
+    return request_from(shape, project), arguments
 
 
 @click.command("plan")
-@shape_options
+@up_options
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 @click.option("--exit-on-change", is_flag=True, help="Exit with code 3 if something would change.")
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /, as_json: bool, exit_on_change: bool, **options: Any) -> int:
+def command(
+    ctx: click.Context,
+    /,
+    as_json: bool,
+    exit_on_change: bool,
+    yes: bool,
+    delete_volumes: bool,
+    timeout: float,
+    **options: Any,
+) -> int:
     """Show what `up` and `bootstrap` would change.
 
-    Describe the cluster in provision.yaml or with options, as for `provision up`. The playbooks run
-    in check mode, so nothing changes.
+    This command takes the options of `provision up`, and refuses what `up` would refuse. It names
+    the volumes, containers and services that would stop, move or be deleted. Nothing changes, so
+    --yes, --delete-volumes and --timeout have no effect.
     """
     from provision.cluster.plan import plan
-    from provision.verify.checks.formation import forming_step
 
-    name, project = settings(ctx).cluster, settings(ctx).project
-    result = plan(settings(ctx).workspace, name, shape_from(options, project), project)
+    name = settings(ctx).cluster
+    request, arguments = up_arguments(ctx, options)
+    result = plan(settings(ctx).workspace, name, request, **arguments)
     if as_json:
         click.echo(json.dumps(_document(name, result), indent=2))
     else:
         show(name, result)
-        if result.changes:
-            has_consul = result.after.has_consul
-            needs_up = any(change.verb not in ("update", "version") for change in result.changes)
-            commands = [(up_command(options), "apply these changes")] if needs_up else []
-            if result.nodes("update"):
-                parts = "Consul and the swarm" if has_consul else "the swarm"
-                commands.append(("provision bootstrap", f"update {parts}"))
-            elif result.before is None:
-                commands.append(forming_step(("consul", "swarm") if has_consul else ("swarm",)))
-            elif has_consul and not result.before.has_consul:
-                commands.append(("provision bootstrap", "form the Consul cluster"))
-            elif result.nodes("create") or (result.nodes("promote") and not result.reduces):
-                commands.append(("provision bootstrap", "join new nodes and managers"))
-            if commands:
-                steps(commands)
+        for effect in result.effects:
+            click.echo(str(effect))
+        if commands := _next_steps(result, options):
+            steps(commands)
     return 3 if exit_on_change and result.changes else 0
+
+
+def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
+    from provision.verify.checks.formation import forming_step
+
+    commands, has_consul = [], plan.new.has_consul
+    if any(change.verb not in ("update", "version", "undeclared") for change in plan.changes):
+        # The values of -e may be secret, and a flag that is off has no spelling.
+        shown = {name: value for name, value in options.items() if name != "extra_vars"}
+        command = up_command({**shown, "no_install": options["no_install"] or None})
+        remarks = ", with the same -e" if options["extra_vars"] else ""
+        if any(effect.loses_data for effect in plan.effects):
+            remarks += "; it asks before it deletes data that is in use"
+        commands.append((command, f"apply these changes{remarks}"))
+    commands += [
+        (f"provision node remove {name}", "remove the server from the cluster; its data stays")
+        for name in plan.nodes("undeclared")
+    ]
+    if options["no_install"]:
+        return commands
+    if plan.old is None:
+        commands.append(forming_step(("consul", "swarm") if has_consul else ("swarm",)))
+    elif plan.nodes("update"):
+        parts = "Consul and the swarm" if has_consul else "the swarm"
+        commands.append(("provision bootstrap", f"update {parts}"))
+    elif has_consul and not plan.old.has_consul:
+        commands.append(("provision bootstrap", "form the Consul cluster"))
+    elif (
+        plan.nodes("create") or plan.nodes("adopt") or (plan.nodes("promote") and not plan.reduces)
+    ):
+        commands.append(("provision bootstrap", "join new nodes and managers"))
+    return commands
 
 
 def show(name: str, plan: Plan) -> None:
     """Show the changes of a plan by phase."""
     from provision.cluster.up import phases
 
-    before, after = plan.before, plan.after
-    growth = f"{before.total} -> " if before and before.total != after.total else ""
-    heading(f"cluster {name}: {growth}{quantity(after.total, 'node')}")
+    count = len(plan.new.nodes)
+    growth = f"{len(plan.old.nodes)} -> " if plan.old and len(plan.old.nodes) != count else ""
+    heading(f"cluster {name}: {growth}{quantity(count, 'node')}")
     if not plan.changes:
         click.echo("nothing would change")
         return
-    verbs_by_phase = {phase.title: phase.changes for phase in phases(has_consul=after.has_consul)}
+    verbs_by_phase = {
+        phase.title: phase.changes for phase in phases(has_consul=plan.new.has_consul)
+    }
     verbs_by_phase |= {"Bootstrap": ("update",), "Versions": ("version",)}
+    verbs_by_phase |= {"Servers": ("undeclared",)}
     rows = [
         (title, change.verb, change.node, change.details)
         for title, verbs in verbs_by_phase.items()
@@ -77,26 +168,41 @@ def show(name: str, plan: Plan) -> None:
     table(("PHASE", "CHANGE", "NODE", ""), rows)
     if cost := plan.cost():
         click.echo(cost)
-
-
-def approve(plan: Plan, *, yes: bool) -> None:
-    """Show a plan that removes nodes, and ask for confirmation unless ``yes`` is set.
-
-    Raises:
-        UsageError: standard input is not a terminal.
-        click.Abort: the answer is no.
-    """
-    show(settings(click.get_current_context()).cluster, plan)
-    confirm("Continue?", yes=yes)
+    for variable, values in plan.variables.items():
+        old, new = ("(not set)" if value is None else value for value in values)
+        click.echo(clean(f"{variable}: {old} -> {new}"))
 
 
 def _document(name: str, plan: Plan) -> dict[str, Any]:
     return {
         "cluster": name,
-        "nodes": {"before": plan.before and plan.before.total, "after": plan.after.total},
-        "managers": {"before": plan.before and plan.before.managers, "after": plan.after.managers},
+        "nodes": {"before": plan.old and len(plan.old.nodes), "after": len(plan.new.nodes)},
+        "managers": {
+            "before": plan.old and len(plan.old.managers),
+            "after": len(plan.new.managers),
+        },
         "changes": [
             {"change": change.verb, "node": change.node, "what": change.details}
+            | ({"program": change.program} if change.program else {})
+            | (
+                {"setting": change.setting, "old": change.old, "new": change.new}
+                if change.setting
+                else {}
+            )
             for change in plan.changes
+        ],
+        "variables": {
+            variable: {"old": old, "new": new} for variable, (old, new) in plan.variables.items()
+        },
+        "effects": [
+            {
+                "effect": effect.verb,
+                "kind": effect.kind,
+                "name": effect.name,
+                "node": effect.node,
+                "what": effect.details,
+                "loses_data": effect.loses_data,
+            }
+            for effect in plan.effects
         ],
     }

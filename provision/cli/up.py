@@ -9,10 +9,9 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
+from provision.cli.operation import consent
 from provision.cli.output import heading, steps, table
-from provision.cli.plan import approve
-from provision.cli.shape_options import pairs, shape_from, shape_options
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.cli.plan import show, up_arguments, up_options
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
@@ -20,38 +19,16 @@ if TYPE_CHECKING:
 
 
 @click.command("up")
-@shape_options
-@click.option("--driver", metavar="NAME", help="Driver that creates the machines. [default: auto]")
-@click.option(
-    "--driver-option",
-    "driver_options",
-    multiple=True,
-    metavar="NAME=VALUE",
-    help="Set an option of the driver. Repeatable.",
-)
-@click.option("--no-install", is_flag=True, help="Create machines without Docker and Consul.")
-@click.option("-y", "--yes", is_flag=True, help="Remove and demote nodes without asking.")
-@click.option(
-    "--timeout",
-    type=float,
-    default=180,
-    metavar="SECONDS",
-    show_default=True,
-    help="Time for tasks to leave a node that is removed or restarted.",
-)
-@extra_vars_option
+@up_options
 @html_option
 @common_options
 @click.pass_context
 def command(
     ctx: click.Context,
     /,
-    driver: str | None,
-    driver_options: tuple[str, ...],
-    no_install: bool,
     yes: bool,
+    delete_volumes: bool,
     timeout: float,
-    extra_vars: tuple[str, ...],
     baked: bool = True,
     **options: Any,
 ) -> None:
@@ -59,31 +36,27 @@ def command(
 
     Run this command again to continue after an interruption, or with another number of --nodes to
     resize the cluster. Nodes that are no longer needed are drained, removed from the swarm and
-    Consul, and destroyed. `provision plan` shows all changes beforehand.
+    Consul, and destroyed. If a service or container uses a volume on them, this needs
+    --delete-volumes. `provision plan` shows all changes beforehand.
     """
     from provision.cli.console import open_output
     from provision.cluster.up import up
 
-    project = settings(ctx).project
+    name = settings(ctx).cluster
     with open_output(ctx) as output:
+        request, arguments = up_arguments(ctx, options)
         result = up(
             settings(ctx).workspace,
-            settings(ctx).cluster,
-            shape_from(options, project),
-            driver=driver or project.driver,
-            driver_options={
-                **project.driver_options,
-                **pairs(driver_options, "--driver-option"),
-            },
+            name,
+            request,
+            **arguments,
             output=output,
-            install=not no_install,
             baked=baked,
-            project=project,
-            variables=parse_extra_vars(extra_vars),
-            approve=partial(approve, yes=yes),
+            approve=partial(show, name),
+            consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,
         )
-    _show(result, installed=not no_install)
+    _show(result, installed=not options["no_install"])
 
 
 def _show(result: Up, *, installed: bool) -> None:
@@ -101,7 +74,7 @@ def _show(result: Up, *, installed: bool) -> None:
         ("NODE", "ADDRESS", "ROLES", ""),
         [(node.name, node.address, node.roles, change(node.name)) for node in cluster.nodes],
     )
-    has_consul = cluster.shape.has_consul
+    has_consul = cluster.has_consul
     if not installed:
         next_step = (
             "provision up",

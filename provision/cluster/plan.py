@@ -1,55 +1,61 @@
-"""Plan the changes that `up` and `bootstrap` would make. Planning changes nothing."""
+"""Look at a cluster, and plan the changes that `up` and `bootstrap` would make.
+
+These are the first two steps of `up`, and all that `plan` does. They change nothing.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import versions
-from provision.cluster.cluster import Cluster, declared_shape
-from provision.cluster.playbooks import Changes, PlaybookFailed, run_playbooks
-from provision.cluster.project_file import ProjectFile
-from provision.cluster.shape import Shape
-from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, RESTART_HANDLER
+from provision.cluster import servers, versions
+from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster.declaration import Declaration
+from provision.cluster.driver_choice import DriverChoice, select_driver
+from provision.cluster.dry_run import changed_variables, playbook_changes
+from provision.cluster.project_file import FILE, ProjectFile
+from provision.cluster.request import ClusterRequest
+from provision.cluster.shape import Shape, request_of
+from provision.cluster.survey import docker, effects, owner, restart
+from provision.cluster.survey.changes import Change, Effect
+from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
+from provision.cluster.survey.model import Survey
 from provision.cluster.without_consul import refuse_dependent_settings, refuse_running_agents
-from provision.machines.driver import MachineSpec, MachineState
-from provision.machines.store import ClusterState, ClusterStore
+from provision.errors import MachineError, ProvisionError
+from provision.machines.driver import ClusterSpec, Machine, MachineState, Progress
+from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
-
-_SHOWN_TASKS = 3
-
-
-@dataclass(frozen=True, slots=True)
-class Change:
-    """A planned change to one node.
-
-    Parameters:
-        verb: ``create``, ``start``, ``promote``, ``demote``, ``remove``, ``configure``,
-            ``restart``, ``update`` for a change that only `bootstrap` makes, or ``version`` for a
-            declared version that is not installed.
-        details: a description for users.
-    """
-
-    verb: str
-    node: str
-    details: str
+from provision.transport.session import Sessions
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The changes that bring a cluster to a new shape, in order.
+    """The changes that bring a cluster to a new declaration, in order.
 
     Parameters:
-        before: the current shape; None if the cluster does not exist.
-        after: the new shape.
+        old: the current declaration; None if the cluster has no machines.
+        effects: the volumes, containers and services that stop, move or are deleted.
+        variables: the old and new value of each variable that changes.
     """
 
-    before: Shape | None
-    after: Shape
+    old: Declaration | None
+    new: Declaration
     changes: Sequence[Change]
+    effects: Sequence[Effect] = ()
+    variables: Mapping[str, tuple[Any, Any]] = field(default_factory=dict)
+
+    @property
+    def before(self) -> Shape | None:
+        """Return ``old`` in the form that programs know from the result of ``up``."""
+        return Shape.of(self.old) if self.old else None
+
+    @property
+    def after(self) -> Shape:
+        """Return ``new`` in the form that programs know from the result of ``up``."""
+        return Shape.of(self.new)
 
     @property
     def reduces(self) -> bool:
@@ -62,66 +68,246 @@ class Plan:
 
     def cost(self) -> str:
         """Return how the number of tolerated failures changes, or "" if it stays the same."""
-        if self.before is None or self.before.managers == self.after.managers:
+        if self.old is None or len(self.old.managers) == len(self.new.managers):
             return ""
-        old, new = self.before.managers, self.after.managers
+        old, new = len(self.old.managers), len(self.new.managers)
         subject = "managers" + (
-            ", which are also the Consul servers" if self.after.has_consul else ""
+            ", which are also the Consul servers" if self.new.has_consul else ""
         )
         return (
             f"{subject}: {old} -> {new}; tolerated failures: {(old - 1) // 2} -> {(new - 1) // 2}"
         )
 
 
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """A plan, and what `up` needs to carry it out.
+
+    Parameters:
+        cluster: the cluster with its new declaration. It is not saved yet.
+        present: the cluster as it is saved; None if it is new.
+        failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
+    """
+
+    plan: Plan
+    survey: Survey
+    cluster: Cluster
+    present: Cluster | None
+    choice: DriverChoice
+    failures: Mapping[str, ProvisionError]
+
+
 def plan(
     workspace: Path,
     name: str,
-    options: Mapping[str, Any],
+    options: ClusterRequest | Mapping[str, Any],
     project: ProjectFile | None = None,
+    *,
+    driver: str | None = None,
+    driver_options: Mapping[str, str] | None = None,
+    install: bool = True,
+    variables: Mapping[str, Any] | None = None,
 ) -> Plan:
-    """Return the changes that `up` would make with the same options.
+    """Return the changes that `up` would make with the same arguments.
 
     If all machines stay as they are, the plan also contains the changes of `bootstrap`.
 
-    Parameters:
-        options, project: the same as for ``up``.
+    Raises:
+        UsageError: `up` would refuse.
+    """
+    with SessionPool() as sessions:
+        proposal = propose(
+            ClusterStore(workspace, name),
+            request_of(options, name),
+            sessions,
+            driver=driver,
+            driver_options=driver_options or {},
+            install=install,
+            project=project,
+            variables=variables,
+        )
+        return with_dry_run(proposal, sessions) if install else proposal.plan
+
+
+def propose(
+    store: ClusterStore,
+    request: ClusterRequest,
+    sessions: Sessions,
+    *,
+    driver: str | None,
+    driver_options: Mapping[str, str],
+    install: bool,
+    project: ProjectFile | None,
+    variables: Mapping[str, Any] | None,
+    progress: Progress = lambda machine, line: None,
+) -> Proposal:
+    """Survey the nodes and the new servers, and plan the way to the declared cluster.
+
+    The parameters are those of ``up``.
 
     Raises:
-        UsageError: the shape is impossible.
+        UsageError: the request is impossible, or would do harm.
     """
-    store = ClusterStore(workspace, name)
     state = store.read()
-    result = plan_of(store, state, declared_shape(state, options, name, store=store))
-    if state is None:
+    present = Cluster.from_state(store, state) if state else None
+    declaration = requested_declaration(store, state, request)
+    servers.require_free(store, declaration.servers)
+    choice = select_driver(store, state, declaration, driver, driver_options)
+    kept_options = state.driver_options if state and state.driver == choice.driver else {}
+    cluster = Cluster.declared(
+        store, state, declaration, choice.driver, {**kept_options, **driver_options}
+    )
+    cluster.use_settings(project, variables)
+    refuse_dependent_settings(cluster)
+
+    machines = _machines(present, cluster)
+    new_servers, failures = servers.find_new(cluster, _drivers_view(cluster), progress)
+    preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
+    endpoints, skip = split_by_state(cluster.endpoints, machines)
+    skip = {name: reason for name, reason in skip.items() if name not in new_servers}
+    survey = look(
+        preview,
+        sessions,
+        parts=PARTS if install else ("engine", "owner"),
+        skip=skip | {name: error.message for name, error in failures.items()},
+        endpoints=endpoints | new_servers,
+        new=new_servers,
+    )
+    if install:
+        failures |= {name: _unknown(name, survey) for name in new_servers if name in survey.silent}
+        docker.adapt(preview, survey, has_roles=bool(request.managers or request.manager_names))
+    refuse(preview, survey, install=install)
+
+    states = {machine.name: machine.state for machine in machines} if present else {}
+    before = present.declaration if present and (present.endpoints or states) else None
+    cluster.declaration = preview.declaration
+    result = compare(before, cluster.declaration, states)
+    if present and before and before.has_consul and not cluster.has_consul:
+        refuse_running_agents(present, sessions)
+    if present and (leaving := result.nodes("remove")):
+        survey = with_disks(survey, present, machines, leaving)
+        effects.refuse_stranded(survey, leaving)
+        result = replace(result, effects=effects.of_removal(survey, leaving))
+    changes = [_with_contents(change, survey) for change in result.changes]
+    changes += _undeclared(cluster, request)
+    for section in SECTIONS.values() if install else [owner]:
+        changes += section.changes(preview, survey)
+    result = _with_changes(replace(result, changes=[]), changes, survey)
+    return Proposal(result, survey, cluster, present, choice, failures)
+
+
+def refuse(cluster: Cluster, survey: Survey, *, install: bool = True) -> None:
+    """Raise an error if the surveyed nodes must not become, or stay, part of the cluster."""
+    owner.refuse(cluster, survey)
+    if install:
+        servers.require_host_names(cluster, survey)
+        for section in SECTIONS.values():
+            if section is not owner:
+                section.refuse(cluster, survey)
+
+
+def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
+    """Return the plan with the changes that the playbooks report in check mode.
+
+    This takes about as long as the playbooks themselves, and never leads to a refusal.
+    """
+    result, present = proposal.plan, proposal.present
+    if present is None:
         return result
-    changing_nodes = {
-        change.node for change in result.changes if change.verb in ("create", "start", "remove")
-    }
-    cluster = Cluster.from_state(store, state)
-    nodes = [node.name for node in cluster.nodes if node.name not in changing_nodes]
-    has_consul = result.after.has_consul
-    cluster.use_settings(project, {"consul_enabled": has_consul})
-    if not has_consul:  # Fail as `up` would.
-        refuse_dependent_settings(replace(cluster, shape=result.after))
-        if cluster.shape.has_consul:
-            with SessionPool() as sessions:
-                refuse_running_agents(cluster, sessions)
+    has_consul, store = result.new.has_consul, present.store
+    verbs = ("create", "adopt", "start", "remove")
+    busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
+    nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
+    # The stored inventory describes the present declaration, so the playbooks run on that.
+    cluster = replace(present)
+    cluster.use_settings(
+        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
+    )
     differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
-    changes = list(_dry_run(cluster, nodes, ["install"], "configure")) if nodes else []
-    if nodes and not result.changes:
+    changes: list[Change] = []
+    if nodes:
+        changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure")
+    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
+    if nodes and is_same and has_consul == present.has_consul:
         # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
         parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
-        changes += _dry_run(cluster, nodes, parts, "update")
-    changes += _switches(cluster, result.after)
-    return replace(result, changes=[*result.changes, *changes, *differences])
+        changes += playbook_changes(cluster, sessions, nodes, parts, "update")
+    changes += [*_switches(cluster, result.new), *differences]
+    result = _with_changes(result, changes, proposal.survey)
+    variables = changed_variables(present, proposal.cluster) if result.changes else {}
+    return replace(result, variables=variables)
 
 
-def _switches(cluster: Cluster, after: Shape) -> Iterator[Change]:
+def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
+    """Return a plan with more changes, and with the effects of their restarts of Docker."""
+    all_changes, all_effects = list(plan.changes), list(plan.effects)
+    for change in changes:
+        restarts = {(other.node, other.program) for other in all_changes if other.program}
+        if (change.node, change.program) in restarts or change in all_changes:
+            continue
+        all_changes.append(change)
+        if change.program == "docker":
+            all_effects += restart.of_restart(survey, [change.node])
+    return replace(plan, changes=all_changes, effects=all_effects)
+
+
+def _machines(present: Cluster | None, cluster: Cluster) -> list[Machine]:
+    """Return the existing machines. Raises UsageError if they belong to another workspace."""
+    if present is not None:
+        return present.driver.machines(present.spec)
+    return cluster.driver.machines(_drivers_view(cluster))
+
+
+def _drivers_view(cluster: Cluster) -> ClusterSpec:
+    """Return the cluster's description for drivers, without creating its key and its ID."""
+    store = cluster.store
+    identity = store.ensure_identity() if store.identity_file.exists() else "new"
+    return ClusterSpec(
+        store.name, store.directory, "", store.private_key, None, cluster.driver_options, identity
+    )
+
+
+def _unknown(name: str, survey: Survey) -> MachineError:
+    return MachineError(
+        f"cannot find out what the server holds: {survey.silent[name]}; nothing was changed",
+        host=name,
+        hint="check that the user can log in with a key, use sudo without a password and run "
+        "python3 there, then run the same command again",
+    )
+
+
+def _with_contents(change: Change, survey: Survey) -> Change:
+    """Return a change that says what a server holds, if it adopts one."""
+    node = survey.nodes.get(change.node)
+    if change.verb != "adopt":
+        return change
+    if reason := survey.why_unknown(change.node):
+        return replace(change, details=f"{change.details}; its contents are unknown: {reason}")
+    counts = {"container": len(node.containers), "volume": len(node.volumes)} if node else {}
+    if texts := [quantity(count, kind) for kind, count in counts.items() if count]:
+        return replace(change, details=f"{change.details}; keeps its {' and '.join(texts)}")
+    return change
+
+
+def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
+    """Yield the cluster's servers that are missing among the servers of ``provision.yaml``."""
+    declared_names = {node.name for node in request.named}
+    for name in servers.names(cluster) if cluster.project.servers and declared_names else ():
+        if name not in declared_names:
+            yield Change(
+                "undeclared",
+                name,
+                f"is no longer in {FILE}, but stays a member; run `provision node remove {name}` "
+                "to remove it",
+            )
+
+
+def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
     """Yield the switches that `up` stores and `bootstrap` applies.
 
     A dry run does not find them, because its inventory still has the old values.
     """
-    before = cluster.shape
+    before = cluster.declaration
     switches = [
         ("autolock", bool(before.autolock), bool(after.autolock)),
         ("draining of managers", before.drain_managers, after.drain_managers),
@@ -137,66 +323,22 @@ def _switches(cluster: Cluster, after: Shape) -> Iterator[Change]:
             yield Change("update", node.name, ", ".join(texts))
 
 
-def _dry_run(
-    cluster: Cluster, nodes: Sequence[str], playbooks: Sequence[str], verb: str
-) -> Iterator[Change]:
-    """Run playbooks in check mode on running nodes, and yield a change per node."""
-    changes, failed_nodes = Changes(), set[str]()
-    try:
-        run_playbooks(cluster, playbooks, subscribers=[changes], check=True, limit=nodes)
-    except PlaybookFailed as error:
-        recap = error.run.recap.items()
-        failed_nodes = {name for name, tally in recap if tally.failed or tally.unreachable}
-    for node in nodes:
-        tasks = [
-            task
-            for task in changes.by_host.get(node, ())
-            if task not in (CONFIG_CHECK_TASK, RESTART_HANDLER)
-        ]
-        titles = list(dict.fromkeys(task.rpartition(" : ")[2] for task in tasks))
-        if len(titles) > _SHOWN_TASKS:
-            titles[_SHOWN_TASKS:] = [quantity(len(titles) - _SHOWN_TASKS, "other task")]
-        if node in failed_nodes:
-            titles.append("more" if titles else "unknown; run `provision status` to see why")
-        if titles:
-            yield Change(verb, node, ", ".join(titles))
-        if CONFIG_CHECK_TASK in changes.by_host.get(node, ()):
-            yield Change("restart", node, "move its tasks to other nodes, then restart Docker")
-
-
-def plan_of(store: ClusterStore, state: ClusterState | None, after: Shape) -> Plan:
-    """Return the plan that brings a cluster from its saved state to a new shape."""
-    if state is None:
-        return compare(store.name, None, after, {})
-    cluster = Cluster.from_state(store, state)
-    states = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
-    before = cluster.shape if state.machines or states else None
-    return compare(store.name, before, after, states)
-
-
 def compare(
-    name: str, before: Shape | None, after: Shape, states: Mapping[str, MachineState]
+    before: Declaration | None, after: Declaration, states: Mapping[str, MachineState]
 ) -> Plan:
-    """Return the plan that brings a cluster from one shape to another.
+    """Return the changes of machines and roles that lead from one declaration to another.
 
     Parameters:
-        name: the cluster's name.
         states: the states of the machines that exist.
     """
-    present_specs = {} if before is None else {spec.name: spec for spec in before.specs(name)}
-    planned_specs = {spec.name: spec for spec in after.specs(name)}
     changes = []
     if before is not None:
-        roles = {
-            n: (_role(before, spec), _role(after, planned_specs[n]))
-            for n, spec in present_specs.items()
-            if n in planned_specs
-        }
-        promoted = [n for n, change in roles.items() if change == ("worker", "manager")]
-        demoted = [n for n, change in roles.items() if change == ("manager", "worker")]
-        leaving = [n for n in present_specs if n not in planned_specs]
-        workers = [n for n in leaving if _role(before, present_specs[n]) == "worker"]
-        managers = [n for n in leaving if n not in workers]
+        staying = [
+            (node, after.node(node.name)) for node in before.nodes if node.name in after.names
+        ]
+        promoted = [new.name for old, new in staying if new.is_manager and not old.is_manager]
+        demoted = [new.name for old, new in staying if old.is_manager and not new.is_manager]
+        leaving = [node for node in before.nodes if node.name not in after.names]
         has_consul = before.has_consul and after.has_consul
         server, client = (", Consul server", ", Consul client") if has_consul else ("", "")
         removal = (
@@ -205,22 +347,17 @@ def compare(
         # In this order, each step keeps the quorum, and the command can be run again after it.
         changes += [Change("promote", n, f"worker -> manager{server}") for n in promoted]
         changes += [Change("demote", n, f"manager -> worker{client}") for n in demoted[::-1]]
-        changes += [Change("remove", n, removal) for n in workers[::-1]]
-        changes += [Change("remove", n, f"demote, {removal}") for n in managers[::-1]]
+        changes += [
+            Change("remove", node.name, f"demote, {removal}" if node.is_manager else removal)
+            for node in sorted(leaving, key=lambda node: (node.is_manager, -node.index))
+        ]
         if before.has_consul != after.has_consul:
             switch = "add Consul" if after.has_consul else "stop managing Consul; its data stays"
-            changes += [Change("configure", n, switch) for n in roles]
-        for n in leaving:  # A new node with the same name must not inherit these settings.
-            after = after.with_availability(n, "active").with_labels(n, {})
-    for machine, spec in planned_specs.items():
-        state = states.get(machine)
-        role = after.node(spec, "").roles
+            changes += [Change("configure", new.name, switch) for _, new in staying]
+    for node in after.nodes:
+        state, roles = states.get(node.name), after.resolve(node).roles
         if state is None:
-            changes.append(Change("create", machine, role))
+            changes.append(Change("adopt" if node.is_server else "create", node.name, roles))
         elif state is not MachineState.RUNNING:
-            changes.append(Change("start", machine, f"{role}; its machine is {state}"))
+            changes.append(Change("start", node.name, f"{roles}; its machine is {state}"))
     return Plan(before, after, changes)
-
-
-def _role(shape: Shape, spec: MachineSpec) -> str:
-    return shape.node(spec, "").swarm

@@ -11,10 +11,14 @@ from pathlib import Path
 
 from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.cluster import Cluster, NoSuchCluster
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named
-from provision.errors import DataError, MachineError, UsageError
+from provision.cluster.creation import on_each_machine
+from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
+from provision.cluster.survey.model import Survey
+from provision.errors import DataError, MachineError, ProvisionError, UsageError
 from provision.inventory import load_inventory
+from provision.machines.driver import ClusterSpec, Endpoint, Progress
 from provision.machines.installing import how_to_install
+from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -49,7 +53,7 @@ _DRIVER_OPTIONS = {
 }
 
 
-def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
+def read_servers(texts: Sequence[str]) -> tuple[DeclaredNode, ...]:
     """Return existing servers as machines of a cluster.
 
     Parameters:
@@ -66,20 +70,20 @@ def read_servers(texts: Sequence[str]) -> tuple[Named, ...]:
     """
     with ThreadPool(max_workers=16) as pool:
         servers = [server for group in pool.map(_read_argument, texts) for server in group]
-    names = [name for name, _ in servers]
-    if duplicate_names := {name for name in names if names.count(name) > 1}:
+    host_names = [name for name, _ in servers]
+    if duplicate_names := {name for name in host_names if host_names.count(name) > 1}:
         raise UsageError(
             f"several servers have the host name {', '.join(sorted(duplicate_names))}",
             hint="run `hostnamectl set-hostname NAME` on one of them, because Swarm and Consul "
             "identify nodes by host name",
         )
     return tuple(
-        Named(name, index, "static", options=options)
+        DeclaredNode(name, index, "static", options=options)
         for index, (name, options) in enumerate(servers, FIRST_NAMED_INDEX)
     )
 
 
-def destination(server: Named) -> str | None:
+def destination(server: DeclaredNode) -> str | None:
     """Return the destination that ``read_servers`` turns into this server, or None."""
     options = server.options
     if server.driver != "static" or options.keys() - {"address", "user", "port", "host-key"}:
@@ -90,7 +94,7 @@ def destination(server: Named) -> str | None:
     return text if _DESTINATION.fullmatch(text) else None
 
 
-def require_free(store: ClusterStore, machines: Sequence[Named]) -> None:
+def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
     """Refuse servers of another cluster, because `up` would replace their Engines' certificates.
 
     Raises:
@@ -101,36 +105,75 @@ def require_free(store: ClusterStore, machines: Sequence[Named]) -> None:
         if name == store.name:
             continue
         with suppress(DataError, NoSuchCluster):  # a damaged cluster must not block others
-            for machine in Cluster.open(store.root, name).shape.named:
-                if machine.driver == "static" and _address(machine) in addresses:
+            for machine in Cluster.open(store.root, name).declaration.servers:
+                if _address(machine) in addresses:
                     raise UsageError(
                         f"{machine.name} belongs to cluster '{name}'",
-                        hint=f"run `provision --cluster {name} node remove {machine.name}`, or "
-                        f"`provision --cluster {name} down`",
+                        hint=f"leave this server out, or release it first with `provision "
+                        f"--cluster {name} node remove {machine.name}`",
                     )
 
 
-def _address(machine: Named) -> tuple[str, str]:
+def _address(machine: DeclaredNode) -> tuple[str, str]:
     return machine.options.get("address", ""), machine.options.get("port") or "22"
 
 
-def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
-    """Return a finding for each server whose host name is not its name in the cluster.
+def names(cluster: Cluster) -> list[str]:
+    """Return the names of a cluster's existing servers, which provision never destroys."""
+    return [node.name for node in cluster.declaration.servers]
+
+
+def find_new(
+    cluster: Cluster, spec: ClusterSpec, progress: Progress
+) -> tuple[dict[str, Endpoint], dict[str, ProvisionError]]:
+    """Return how to reach each server that is not adopted yet, and the errors of the others.
+
+    This stores nothing.
+
+    Raises:
+        UsageError: a server's options are invalid, or two names stand for the same server.
+    """
+    specs = {node.name: node.spec() for node in cluster.declaration.servers}
+    new_names = [name for name in specs if name not in cluster.endpoints]
+    driver, endpoints = StaticDriver(), {}
+    if new_names:
+        driver.prepare(spec, list(specs.values()), progress)
+
+    def find(name: str) -> None:
+        endpoints[name] = driver.find(spec, specs[name], progress)
+
+    failures = on_each_machine(new_names, find)
+    return {name: endpoints[name] for name in new_names if name in endpoints}, failures
+
+
+def require_host_names(cluster: Cluster, survey: Survey) -> None:
+    """Raise MachineError if a server's host name is not its name in the cluster.
 
     Swarm and Consul identify nodes by host name.
     """
+    nodes = [node for name, node in survey.nodes.items() if name in names(cluster)]
+    if findings := [f for node in nodes for f in _compare_names(node.name, node.host_name)]:
+        raise MachineError("; ".join(map(str, findings)))
+
+
+def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
+    """Ask servers for their host names, and return a finding for each one that differs."""
 
     def compare(node: Node) -> Iterable[Finding]:
         path = "/proc/sys/kernel/hostname"
         host_name = view.output(node, "cat", path, action="read its host name").strip()
-        if host_name != node.name:
-            hint = (
-                f"rename it to {host_name} in the inventory, or run `hostnamectl set-hostname "
-                f"{node.name}` on it"
-            )
-            yield Finding(node.name, f"has the host name {host_name}", hint=hint)
+        return _compare_names(node.name, host_name)
 
     return view.for_each([node for node in view.nodes if node.name in names], compare)
+
+
+def _compare_names(name: str, host_name: str) -> Iterable[Finding]:
+    if host_name != name:
+        hint = (
+            f"rename it to {host_name} in the inventory, or run `hostnamectl set-hostname {name}` "
+            "on it"
+        )
+        yield Finding(name, f"has the host name {host_name}", hint=hint)
 
 
 def _read_argument(text: str) -> list[tuple[str, dict[str, str]]]:

@@ -1,4 +1,4 @@
-"""`provision up`: create a cluster's machines and install Docker and Consul on them."""
+"""`provision up`: look, plan, ask, then create machines and install Docker and Consul on them."""
 
 from __future__ import annotations
 
@@ -12,25 +12,29 @@ from typing import Any
 from provision import deprecation
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer, Node
-from provision.cluster import consul_tls, docker_tls, old_up, preflight, versions, without_consul
-from provision.cluster.cluster import Cluster, declared_shape
-from provision.cluster.creation import create_missing, prepare
-from provision.cluster.driver_choice import remove_failed_attempt, select_driver
+from provision.cluster import consul_tls, docker_tls, old_up, preflight, servers, versions
+from provision.cluster.cluster import Cluster
+from provision.cluster.creation import create_missing, prepare, raise_failures
+from provision.cluster.driver_choice import remove_failed_attempt
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.nodes.removal import reduce
 from provision.cluster.operation import Operation, SwarmOperation, convert_no_answer
 from provision.cluster.phases import Phase, run_phases
-from provision.cluster.plan import Plan, plan_of
+from provision.cluster.plan import Plan, propose, refuse, with_dry_run
 from provision.cluster.playbooks import Changes, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.project_links import linked
-from provision.cluster.servers import check_host_names, require_free
-from provision.cluster.shape import Shape
+from provision.cluster.request import ClusterRequest
+from provision.cluster.shape import Shape as Shape
+from provision.cluster.shape import request_of
+from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, restart_outdated
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
-from provision.machines.store import ClusterState, ClusterStore
+from provision.machines.store import ClusterStore
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
@@ -43,13 +47,14 @@ class UpContext:
 
     Parameters:
         plan: the planned changes.
-        cluster: the cluster with its new shape.
+        cluster: the cluster with its new declaration.
         specs: the machines to create, with their images.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
         install: whether to install Docker and Consul.
         machines: maps each machine's name to ``created``, ``adopted``, ``started``, or ``running``
             if it was running before.
         baked: whether new container nodes start from a baked image.
+        survey: what was on the nodes before the first change.
     """
 
     plan: Plan
@@ -61,6 +66,7 @@ class UpContext:
     install: bool
     machines: Mapping[str, str] = field(default_factory=dict)
     baked: bool = True
+    survey: Survey = field(default_factory=Survey)
 
 
 def phases(*, has_consul: bool = True) -> list[Phase[UpContext]]:
@@ -69,7 +75,7 @@ def phases(*, has_consul: bool = True) -> list[Phase[UpContext]]:
     return [
         Phase("Leaving nodes", remove_nodes, changes=("promote", "demote", "remove")),
         Phase("Node image", prepare_image),
-        Phase("Machines", create_machines, changes=("create", "start")),
+        Phase("Machines", create_machines, changes=("create", "adopt", "start")),
         Phase("Connections", connect),
         Phase(software, install, changes=("configure", "restart")),
     ]
@@ -97,7 +103,7 @@ class Up(old_up.OldResult):
 def up(
     workspace: Path,
     name: str,
-    options: Mapping[str, Any],
+    options: ClusterRequest | Mapping[str, Any],
     *,
     driver: str | None,
     driver_options: Mapping[str, str] | None = None,
@@ -108,6 +114,7 @@ def up(
     variables: Mapping[str, Any] | None = None,
     approve: Callable[[Plan], None] | None = None,
     wait: float = DRAIN_TIMEOUT,
+    consent: Consent | None = None,
 ) -> Up:
     """Create missing machines, and install Docker and Consul on all nodes.
 
@@ -115,8 +122,8 @@ def up(
     or with a different number of nodes to resize the cluster.
 
     Parameters:
-        options: nodes, managers, cpus, memory (MiB), disk (GiB), subnet, image, release,
-            node_releases, named, insecure_consul, has_consul. None keeps the current value.
+        options: a ``ClusterRequest``, or its fields as a mapping, such as nodes, managers, cpus
+            and memory (MiB). None keeps the current value.
         driver: the name of a driver, or ``auto``; None for the cluster's current driver.
         driver_options: new options of the driver. The cluster keeps its other options.
         output: shows the phases.
@@ -125,55 +132,80 @@ def up(
         project: a ``provision.yaml``. Its variables are stored if the command succeeds.
         variables: extra variables of the playbooks, for this command only.
         approve: called with a plan that removes or demotes nodes, before anything changes. It
-            raises an error to refuse the plan. None refuses every such plan.
+            raises an error to refuse the plan.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
+        consent: is asked about the effects of such a plan. Without it, ``approve`` must accept the
+            plan, and no volume that a service or container uses may be lost.
 
     Raises:
-        UsageError: the shape is impossible; nothing was changed.
+        UsageError: the request is impossible, or the plan is refused; nothing was changed.
         MachineError: a machine could not be created, or a playbook failed on it.
     """
     output = output or CommandOutput()
     store = ClusterStore(workspace, name)
     with store.lock(), linked(store), SessionPool() as sessions:
-        state = store.read()
-        shape = declared_shape(state, options, name, store=store)
-        require_free(store, shape.named)
-        choice = select_driver(store, state, shape, driver, driver_options or {})
-        cluster = _declare(store, state, shape, choice.driver, driver_options or {})
-        cluster.use_settings(project, variables)
-        plan = plan_of(store, state, shape)
-        cluster.shape = plan.after
-        without_consul.refuse_dependent_settings(cluster)
-        had_consul = plan.before is not None and plan.before.has_consul
-        if had_consul and not shape.has_consul:
-            assert state is not None
-            without_consul.refuse_running_agents(Cluster.from_state(store, state), sessions)
+        proposal = propose(
+            store,
+            request_of(options, name),
+            sessions,
+            driver=driver,
+            driver_options=driver_options or {},
+            install=install,
+            project=project,
+            variables=variables,
+            progress=output.progress,
+        )
+        raise_failures(proposal.failures, "cannot be adopted")
+        cluster, plan, choice = proposal.cluster, proposal.plan, proposal.choice
         if plan.reduces:
-            if approve is None:
-                raise UsageError(
-                    "this would remove or demote nodes",
-                    hint="run `provision plan` to see which ones",
-                )
-            approve(plan)
-        specs = cluster.shape.specs(name)
+            _ask(with_dry_run(proposal, sessions) if install else plan, approve, consent)
+        specs, has_consul = cluster.declaration.specs(), cluster.has_consul
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
         if choice.reason:
             output.progress("", f"driver {choice.driver}: {choice.reason}")
+        if not plan.reduces:
+            _announce(plan, output)
         if choice.abandoned:
             remove_failed_attempt(choice.abandoned)
-            cluster.subnet = shape.subnet
-        context = UpContext(plan, cluster, sessions, output, specs, wait, install, baked=baked)
+            cluster.subnet = cluster.declaration.subnet
+        context = UpContext(
+            plan, cluster, sessions, output, specs, wait, install, {}, baked, proposal.survey
+        )
         if install:
-            versions.prepare(cluster, sessions, skip=[*plan.nodes("start"), *plan.nodes("create")])
-        seconds = run_phases(phases(has_consul=shape.has_consul), context)
+            versions.prepare(
+                cluster, sessions, skip=[*plan.nodes("create"), *proposal.survey.silent]
+            )
+        seconds = run_phases(phases(has_consul=has_consul), context)
         cluster.project.store_variables(store)
         joined = _joined_nodes(context) if install else ()
+        had_consul = plan.old is not None and plan.old.has_consul
         awaits_consul = (
             bool(joined)
-            and shape.has_consul
+            and has_consul
             and (not had_consul or is_consul_unformed(cluster.view(sessions)))
         )
         return Up(cluster, context.machines, joined, seconds, awaits_consul)
+
+
+def _ask(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
+    if approve is None and consent is None:
+        raise UsageError(
+            "this would remove or demote nodes", hint="run `provision plan` to see which ones"
+        )
+    if approve is not None:
+        approve(plan)
+    (consent or Consent(yes=True)).ask(plan.effects)
+
+
+def _announce(plan: Plan, output: CommandOutput) -> None:
+    """Show what a plan that needs no approval does to the things that users have brought."""
+    for change in plan.changes:
+        if change.verb == "undeclared":
+            output.progress("", f"warning: {change.node} {change.details}")
+        elif change.verb == "adopt":
+            output.progress("", f"note: adopting {change.node}: {change.details}")
+    for effect in plan.effects:
+        output.progress("", f"{'warning' if effect.verb == 'stop' else 'note'}: {effect}")
 
 
 def remove_nodes(context: UpContext, output: PhaseOutput) -> None:
@@ -219,7 +251,6 @@ def prepare_image(context: UpContext, output: PhaseOutput) -> None:
 def create_machines(context: UpContext, output: PhaseOutput) -> None:
     """Create or start machines that are not running, and issue the certificates of all nodes."""
     names = create_missing(context.cluster, context.specs, output.progress)
-    servers = {entry.name for entry in context.cluster.shape.named if entry.driver == "static"}
     stopped = context.plan.nodes("start")
 
     def change(name: str) -> str:
@@ -227,7 +258,7 @@ def create_machines(context: UpContext, output: PhaseOutput) -> None:
             return "running"
         if name in stopped:
             return "started"
-        return "adopted" if name in servers else "created"
+        return "adopted" if name in servers.names(context.cluster) else "created"
 
     context.machines = {spec.name: change(spec.name) for spec in context.specs}
     docker_tls.ensure(context.cluster)
@@ -242,14 +273,13 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
     if not context.install:
         return
     view = context.cluster.view(context.sessions)
-    adopted = [entry.name for entry in context.cluster.shape.named if entry.driver == "static"]
-    if findings := view.for_each(view.nodes, view.check_connection) or check_host_names(
-        view, adopted
-    ):
+    if findings := view.for_each(view.nodes, view.check_connection):
         raise MachineError(
             "; ".join(map(str, findings)),
             hint="run `provision status` to see the machines, then `provision up` to continue",
         )
+    if context.survey.silent:  # Machines that were stopped can be surveyed only now.
+        refuse(context.cluster, look(context.cluster, context.sessions))
     preflight.warn(context.cluster.store, view, output.progress)
 
 
@@ -271,6 +301,7 @@ def install(context: UpContext, output: PhaseOutput) -> None:
             **context.cluster.variables,
         },
     )
+    nodes = output.nodes  # The restarts below run on one node at a time.
     outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]
     if outdated and not is_new:
         operation = SwarmOperation(
@@ -280,7 +311,7 @@ def install(context: UpContext, output: PhaseOutput) -> None:
             restart_outdated(operation, outdated, wait=context.wait)
     for line in versions.finish(context.cluster, context.sessions):
         output.progress("", f"warning: {line}")
-    output.result = f"{output.nodes}, {output.changes}"
+    output.result = f"{nodes}, {output.changes}"
 
 
 def _joined_nodes(context: UpContext) -> list[str]:
@@ -299,15 +330,3 @@ def _joined_nodes(context: UpContext) -> list[str]:
         return False
 
     return [node.name for node in view.nodes if node.name not in pending and is_member(node)]
-
-
-def _declare(
-    store: ClusterStore,
-    state: ClusterState | None,
-    shape: Shape,
-    name: str,
-    driver_options: Mapping[str, str],
-) -> Cluster:
-    """Return the cluster with its new shape. Raises UsageError if its driver does not work."""
-    present_options = state.driver_options if state and state.driver == name else {}
-    return Cluster.declared(store, state, shape, name, {**present_options, **driver_options})

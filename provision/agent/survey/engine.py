@@ -8,6 +8,7 @@ from typing import Any, Dict, Iterable, List, Mapping, Tuple
 
 from provision.agent.engine_api import Engine
 from provision.agent.survey import stored
+from provision.agent.survey import tasks as swarm_tasks
 from provision.agent.task import ModuleFailed
 
 TIMEOUT = 25
@@ -28,8 +29,9 @@ def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
         for container in containers:
             if not container["service"]:
                 details = engine.find("/containers/" + container["id"] + "/json") or {}
-                policy = (details.get("HostConfig") or {}).get("RestartPolicy") or {}
-                container["restart"] = policy.get("Name") or "no"
+                settings = details.get("HostConfig") or {}
+                container["restart"] = (settings.get("RestartPolicy") or {}).get("Name") or "no"
+                container["temporary"] = bool(settings.get("AutoRemove"))
         volumes = [_volume(row) for row in engine.get("/volumes").get("Volumes") or ()]
     except (ModuleFailed, OSError) as error:
         return {"state": "stopped", "error": str(error)}, {}
@@ -63,6 +65,7 @@ def _container(row: Mapping[str, Any]) -> Dict[str, Any]:
         "name": names[0] if names else row["Id"][:12],
         "running": row.get("State") in ("running", "paused", "restarting"),
         "service": (row.get("Labels") or {}).get(stored.SERVICE_LABEL, ""),
+        "task": (row.get("Labels") or {}).get("com.docker.swarm.task.id", ""),
         "volumes": [mount["Name"] for mount in mounts if mount.get("Type") == "volume"],
         "binds": [m["Source"] for m in mounts if m.get("Type") == "bind" and m.get("RW")],
     }
@@ -87,6 +90,7 @@ def _swarm(engine: Engine) -> Dict[str, Any]:
         tasks.setdefault(task["ServiceID"], []).append(summary)
     return {
         "nodes": engine.get("/nodes"),
+        "tasks": swarm_tasks.read(engine),
         "services": [_service(row, tasks.get(row["ID"], [])) for row in engine.get("/services")],
     }
 

@@ -10,8 +10,8 @@ import click
 
 from provision.cli.console import open_output
 from provision.cli.context import common_options
-from provision.cli.machine import find_machine, find_machines, names_argument
-from provision.cli.operation import confirm
+from provision.cli.machine import find_machines, names_argument
+from provision.cli.operation import confirm, consent, delete_volumes_option
 from provision.cli.output import progress
 from provision.errors import UsageError
 
@@ -58,23 +58,25 @@ def restart(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @click.command("rm")
 @click.option("-f", "--force", is_flag=True, help="Remove machines that belong to a swarm as well.")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@delete_volumes_option
 @names_argument
 @common_options
 @click.pass_context
-def rm(ctx: click.Context, /, names: tuple[str, ...], force: bool, yes: bool) -> None:
+def rm(
+    ctx: click.Context, /, names: tuple[str, ...], force: bool, yes: bool, delete_volumes: bool
+) -> None:
     """Remove machines and all data on them.
 
     An adopted server is only removed from the cluster, and does not change.
     """
-    from provision.cluster.machine.lifecycle import remove
+    from provision.cluster.machine.lifecycle import remove_all
 
     if not names:
         raise UsageError(
             "the name of the machine is missing", hint="run `provision machine ls` to list machines"
         )
-    confirm(f"Remove {', '.join(names)} and all data on them?", yes=yes or force)
-    for name in names:  # One at a time, because each removal changes the cluster's state.
-        remove(find_machine(ctx, name), force=force, progress=progress)
+    answers = consent(yes=yes or force, delete_volumes=delete_volumes)
+    remove_all(find_machines(ctx, names), force=force, consent=answers, progress=progress)
 
 
 @click.command("provision")

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import ExitStack
 
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, raise_failures
-from provision.cluster.engines import get_over_tls
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
 from provision.cluster.nodes.removal import forget
 from provision.cluster.playbooks import run_playbooks
-from provision.errors import ProvisionError, UsageError
-from provision.machines.driver import MachineState, Progress
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.effects import of_removal
+from provision.cluster.survey.look import look_at_machines
+from provision.cluster.survey.model import Survey
+from provision.errors import MachineError, ProvisionError, UsageError
+from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
+from provision.transport.pool import SessionPool
 
 
 def start(
@@ -83,54 +89,80 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
-    """Remove a machine from the cluster, and destroy it unless it is an existing server.
+    """Remove one machine without asking, unless it has a volume in use. See ``remove_all``."""
+    remove_all([machine], force=force, consent=Consent(yes=True), progress=progress)
+
+
+def remove_all(
+    machines: Sequence[ClusterMachine], *, force: bool = False, consent: Consent, progress: Progress
+) -> None:
+    """Remove machines from their clusters, and destroy them unless they are existing servers.
 
     Parameters:
-        force: also remove members of a swarm, and machines that cannot be destroyed.
+        force: also remove members of a swarm, machines whose contents are unknown, and machines
+            that cannot be destroyed.
+        consent: is asked once for all machines, before anything changes.
 
     Raises:
-        UsageError: the machine is an active member of a swarm with other nodes.
-        MachineError: the driver cannot destroy the machine.
+        UsageError: a machine is an active member of a swarm with other nodes, or the removal is
+            not approved.
+        MachineError: the driver cannot destroy a machine.
     """
-    name = machine.name
-    with open_for_change([machine]) as cluster:
-        if not force:
-            _refuse_swarm_member(ClusterMachine(cluster, name))
-        try:
-            cluster.driver.destroy(cluster.spec, name)
-        except ProvisionError as error:
-            if not force:
-                raise
-            progress(name, f"removed from the cluster, but not destroyed: {error}")
-        del cluster.endpoints[name]
-        forget(cluster, name)
-        entries = {entry.name: entry for entry in cluster.shape.named}
-        if cluster.shape.total == 1 and name in entries:
-            cluster.driver.cleanup(cluster.spec)
-            cluster.store.remove()
-            progress(name, "removed")
-            return
-        if name in entries:
-            cluster.shape = cluster.shape.without(entries[name].index)
-        cluster.save()
-    progress(name, "removed")
-    if name not in entries:
-        progress(name, "the node is still declared; run `provision up` to create it again")
+    groups = by_cluster(machines)
+    with ExitStack() as locks:
+        clusters = [locks.enter_context(open_for_change(group)) for group in groups]
+        plan: list[Effect] = []
+        for cluster, group in zip(clusters, groups, strict=True):
+            plan += _plan_removal(cluster, [machine.name for machine in group], force=force)
+        names = ", ".join(machine.name for group in groups for machine in group)
+        is_destroyed = any(machine.driver != "static" for machine in machines)
+        consent.ask(plan, f"Remove {names}{' and all data on them' if is_destroyed else ''}?")
+        for cluster, group in zip(clusters, groups, strict=True):
+            for machine in group:
+                _remove(cluster, machine.name, force=force, progress=progress)
 
 
-def _refuse_swarm_member(machine: ClusterMachine) -> None:
-    if machine.machine().state is not MachineState.RUNNING:
-        return
+def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> list[Effect]:
     try:
-        swarm = get_over_tls(machine.cluster, machine.name, "/info").get("Swarm") or {}
-    except ProvisionError:
+        with SessionPool() as sessions:
+            survey = look_at_machines(cluster, sessions, parts=["engine"], disks=names)
+    except MachineError as error:  # The driver is broken.
+        if not force:
+            raise
+        survey = Survey(silent=dict.fromkeys(names, error.message))
+    for name in names if len(cluster.declaration.nodes) > 1 and not force else ():
+        if name in survey.nodes and survey.nodes[name].swarm.get("LocalNodeState") == "active":
+            raise UsageError(
+                f"{name} is an active member of a swarm",
+                hint=f"run `provision node remove {name}` to remove it from the swarm as well, "
+                "or `provision machine rm -f` to remove only the machine",
+            )
+    destroyed = [name for name in names if name not in servers.names(cluster)]
+    return of_removal(survey, destroyed, force=force)
+
+
+def _remove(cluster: Cluster, name: str, *, force: bool, progress: Progress) -> None:
+    try:
+        cluster.driver.destroy(cluster.spec, name)
+    except ProvisionError as error:
+        if not force:
+            raise
+        progress(name, f"removed from the cluster, but not destroyed: {error}")
+    del cluster.endpoints[name]
+    forget(cluster, name)
+    declared = cluster.declaration.node(name)
+    is_named = declared.is_server or not declared.is_numbered
+    if len(cluster.declaration.nodes) == 1 and is_named:
+        cluster.driver.cleanup(cluster.spec)
+        cluster.store.remove()
+        progress(name, "removed")
         return
-    if swarm.get("LocalNodeState") == "active" and machine.cluster.shape.total > 1:
-        raise UsageError(
-            f"{machine.name} is an active member of a swarm",
-            hint=f"run `provision node remove {machine.name}` to remove it from the swarm as well, "
-            "or `provision machine rm -f` to remove only the machine",
-        )
+    if is_named:
+        cluster.declaration = cluster.declaration.without(name)
+    cluster.save()
+    progress(name, "removed")
+    if not is_named:
+        progress(name, "the node is still declared; run `provision up` to create it again")
 
 
 def regenerate(

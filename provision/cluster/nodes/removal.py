@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from provision.access.view import Node
-from provision.cluster import consul_tls, docker_tls
+from provision.cluster import consul_tls, docker_tls, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.docker_context import remove_context
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, index_of, promote
+from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
 from provision.cluster.plan import Plan
+from provision.cluster.survey import effects
+from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import UsageError
@@ -20,7 +25,7 @@ from provision.machines.driver import MachineState
 def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
     """Promote, demote and remove nodes according to a plan, one at a time.
 
-    The shape is saved after each node, so that the same command continues after an interruption.
+    The state is saved after each node, so that the same command continues after an interruption.
 
     Parameters:
         wait: seconds to wait until the tasks of a node run on other nodes.
@@ -37,7 +42,8 @@ def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> 
     leaving = [operation.cluster.node(name) for name in plan.nodes("remove")]
     leaving.sort(key=lambda node: (node.swarm == "manager", node.name == leader))
     for node in leaving:
-        remove(operation, node, force_cost=True, wait=wait)
+        remove_from_clusters(operation, node, force=False, force_cost=True, wait=wait)
+        _destroy(operation, node)
     if leaving:
         update_consul(operation)
 
@@ -49,41 +55,76 @@ def remove(
     force: bool = False,
     force_cost: bool = False,
     wait: float = DRAIN_TIMEOUT,
+    consent: Consent | None = None,
 ) -> None:
     """Drain a node, remove it from the swarm and Consul, and destroy its machine.
+
+    An adopted server is not destroyed.
 
     Parameters:
         force: remove the node even if it does not answer.
         force_cost: continue even if the cluster loses its fault tolerance.
         wait: seconds to wait until its tasks run on other nodes.
+        consent: is asked before anything changes. None approves everything except the loss of a
+            volume that a service or container uses.
 
     Raises:
-        UsageError: a quorum would be lost, or the node does not answer.
+        UsageError: a quorum would be lost, the node does not answer, a service cannot run on
+            another node, or the removal is not approved. Nothing was changed.
         MachineError: a step failed. Run the same command again to continue.
     """
-    remove_from_clusters(operation, node, force=force, force_cost=force or force_cost, wait=wait)
+    remove_from_clusters(
+        operation,
+        node,
+        force=force,
+        force_cost=force or force_cost,
+        wait=wait,
+        approve=lambda: _ask(operation, node, consent or Consent(yes=True), force=force),
+    )
+    _destroy(operation, node)
+
+
+def _ask(operation: Operation, node: Node, consent: Consent, *, force: bool) -> None:
+    cluster, names = operation.cluster, [node.name]
+    survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names)
+    effects.refuse_stranded(survey, names)
+    consent.ask(
+        effects.of_removal(survey, names, kept=servers.names(cluster), force=force),
+        f"Remove {node.name} from the cluster? The server keeps its software and its volumes."
+        if node.name in servers.names(cluster)
+        else f"Remove {node.name}, and destroy its machine?",
+    )
+
+
+def _destroy(operation: Operation, node: Node) -> None:
     cluster = operation.cluster
-    index = index_of(operation, node)
     cluster.driver.destroy(cluster.spec, node.name)
     forget(cluster, node.name)
     cluster.endpoints.pop(node.name, None)
-    shape = cluster.shape.with_availability(node.name, "active").with_labels(node.name, {})
-    cluster.shape = shape.without(index)
+    cluster.declaration = cluster.declaration.without(node.name)
     cluster.save()
     operation.progress(f"{node.name}: removed")
 
 
 def remove_from_clusters(
-    operation: Operation, node: Node, *, force: bool, force_cost: bool, wait: float = DRAIN_TIMEOUT
+    operation: Operation,
+    node: Node,
+    *,
+    force: bool,
+    force_cost: bool,
+    wait: float = DRAIN_TIMEOUT,
+    approve: Callable[[], None] = lambda: None,
 ) -> ClusterState:
     """Remove a node from the swarm and Consul, and return their previous state.
 
-    The machine stays. The parameters and errors are the same as for ``remove``.
+    The machine stays. ``approve`` is called after the checks, before anything changes. The other
+    parameters and the errors are the same as for ``remove``.
     """
     is_reachable = _is_reachable(operation, node, force=force)
     state = cluster_state(operation)
     for cost in state.require(node, f"remove {node.name}", force=force_cost):
         operation.progress(cost)
+    approve()
     if state.members is not None:
         swarm_departure.leave(operation, node, is_reachable=is_reachable, wait=wait)
     if state.consul is not None:

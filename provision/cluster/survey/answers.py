@@ -12,6 +12,7 @@ from typing import Any
 from provision.access.swarm import ENDED_STATES
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
+from provision.cluster.survey.tasks import read_schedule
 
 _CONSTRAINT = re.compile(r"\s*(\S+?)\s*([=!]=)\s*(.*?)\s*", re.DOTALL)
 
@@ -41,6 +42,7 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
             for row in (swarm["nodes"] if swarm else ())
             if (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
         ),
+        schedule=read_schedule(swarm),
         owner=dict(answer.get("owner", {})),
         docker=dict(answer.get("docker", {})),
         consul=dict(answer.get("consul", {})),
@@ -102,6 +104,8 @@ def _container(node: str, row: Mapping[str, Any]) -> Container:
         is_running=bool(row["running"]),
         service=str(row["service"]),
         restart=str(row.get("restart", "no")),
+        task=str(row.get("task", "")),
+        is_temporary=bool(row.get("temporary")),
         volumes=tuple(map(str, row["volumes"])),
         binds=tuple(map(str, row["binds"])),
     )

@@ -42,7 +42,7 @@ class Consent:
             self.prompt(f"This deletes data for good: {names}. {question}" if losses else question)
         elif losses:
             raise UsageError(
-                "nothing was changed, because this would delete data that is in use:"
+                "nothing was changed, because this would delete data that is or may be in use:"
                 + "".join(f"\n  {effect.subject}" for effect in losses),
                 hint="copy the data to another place first; once you no longer need it, add "
                 + ("--delete-volumes" if self.yes else "--yes --delete-volumes"),

@@ -22,3 +22,7 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
 def changes(cluster: Cluster, survey: Survey) -> Iterable[Change]:
     """Return the lines that this part adds to the plan."""
     return ()
+
+
+def adapt(cluster: Cluster, survey: Survey, *, has_roles: bool) -> None:
+    """Give the nodes of an existing swarm the roles that they have, unless ``has_roles`` is set."""

@@ -1,4 +1,4 @@
-"""Name the volumes, containers and services that a removal or a restart affects."""
+"""Name the volumes, containers and services that the removal of nodes affects."""
 
 from __future__ import annotations
 
@@ -34,32 +34,6 @@ def of_removal(
             ]
         else:
             effects += _destruction(survey, name, force=force)
-    return effects
-
-
-def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
-    """Return the effects of restarting Docker on nodes."""
-    effects = []
-    for name in nodes:
-        if name not in survey.nodes:
-            continue
-        for service in survey.services:
-            if name not in service.running_on:
-                continue
-            declared = (*service.volumes, *service.binds)
-            data = [v.name for v in volumes_on(survey, name) if v.name in declared]
-            if data or not _can_move(survey, service, [name]):
-                details = f"stays with {', '.join(data)}" if data else ""
-                effects.append(Effect("restart", "service", service.name, name, details))
-            else:
-                effects.append(Effect("move", "service", service.name, name))
-        for container in survey.nodes[name].containers:
-            if container.is_running and not container.service:
-                if container.restart in ("always", "unless-stopped"):
-                    effects.append(Effect("restart", "container", container.name, name))
-                else:
-                    details = f"its restart policy is '{container.restart}'"
-                    effects.append(Effect("stop", "container", container.name, name, details))
     return effects
 
 

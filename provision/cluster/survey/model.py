@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from provision.cluster.survey.tasks import Schedule
+
 
 @dataclass(frozen=True, slots=True)
 class Container:
@@ -16,6 +18,8 @@ class Container:
         restart: the restart policy of a plain container, such as ``no`` or ``always``.
         volumes: the names of its volumes.
         binds: the node's paths that it mounts for writing.
+        task: the ID of its task.
+        is_temporary: whether Docker deletes it when it stops.
     """
 
     name: str
@@ -25,6 +29,8 @@ class Container:
     restart: str = "no"
     volumes: tuple[str, ...] = ()
     binds: tuple[str, ...] = ()
+    task: str = ""
+    is_temporary: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +96,7 @@ class NodeSurvey:
             ``LocalNodeState``, which is ``stopped`` if it belongs to a swarm.
         services: the services of this node's swarm; None unless it is a manager with a quorum.
         available: the nodes of that swarm that are ready and take tasks.
+        schedule: the tasks of that swarm, and what decides where they can run.
         owner, docker, consul: the answers of the files in ``provision.agent.survey``.
     """
 
@@ -103,6 +110,7 @@ class NodeSurvey:
     volumes: tuple[Volume, ...] = ()
     services: tuple[Service, ...] | None = None
     available: frozenset[str] = frozenset()
+    schedule: Schedule = field(default_factory=Schedule)
     owner: Mapping[str, Any] = field(default_factory=dict)
     docker: Mapping[str, Any] = field(default_factory=dict)
     consul: Mapping[str, Any] = field(default_factory=dict)

@@ -9,13 +9,16 @@ import pytest
 from provision.cli.app import run
 from provision.cluster.down import down
 from provision.errors import UsageError
+from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
+from tests.unit.cluster.static_cluster import static_cluster
 
 
 def test_a_destructive_command_changes_nothing_without_a_terminal_to_confirm_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("PROVISION_DIR", str(tmp_path))
+    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)})
     assert run(["machine", "rm", "lab-node-1"]) == 2
     error = capsys.readouterr().err
     assert "nothing was changed" in error

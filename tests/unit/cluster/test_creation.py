@@ -134,7 +134,7 @@ def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None
     cluster.driver = MachinesInStates(states)
     output = CommandOutput()
     context = UpContext(
-        plan=compare("lab", shape, shape, states),
+        plan=compare(cluster.declaration, cluster.declaration, states),
         cluster=cluster,
         sessions=SessionPool(),
         output=output,

@@ -10,6 +10,7 @@ from provision.cluster import plan as planning
 from provision.cluster.cluster import declared_shape
 from provision.cluster.plan import compare
 from provision.cluster.quorum import Quorum
+from provision.cluster.request import ClusterRequest, apply
 from provision.cluster.shape import Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineState
@@ -21,10 +22,10 @@ def changes(
     before: Shape | None, settings: dict[str, Any], missing: tuple[int, ...] = ()
 ) -> list[str]:
     """Return the changes that `up` with these settings would make, such as ``create 1``."""
-    after = Shape.declare(settings, before)
+    old = before.declaration("lab") if before else None
     numbers = before.counted if before else ()
     states = {f"lab-node-{n}": MachineState.RUNNING for n in numbers if n not in missing}
-    plan = compare("lab", before, after, states)
+    plan = compare(old, apply(ClusterRequest(**settings), "lab", old), states)
     return [f"{change.verb} {change.node[-1]}" for change in plan.changes]
 
 
@@ -76,16 +77,16 @@ def test_lost_machines_are_created_and_stopped_ones_started() -> None:
         "lab-node-2": MachineState.STOPPED,
         "lab-node-3": MachineState.RUNNING,
     }
-    plan = compare("lab", before, before, states)
+    plan = compare(before.declaration("lab"), before.declaration("lab"), states)
     assert [change.verb for change in plan.changes] == ["start"]
 
 
 def test_a_plan_shows_how_many_failures_are_tolerated() -> None:
-    five, three = Shape.declare({"nodes": 5, "managers": 5}), Shape.declare({"nodes": 5})
-    plan = compare("lab", five, three, {})
+    five, three = (apply(ClusterRequest(nodes=5, managers=count), "lab") for count in (5, 3))
+    plan = compare(five, three, {})
     assert "5 -> 3" in plan.cost()
     assert "2 -> 1" in plan.cost()
-    assert compare("lab", three, three, {}).cost() == ""
+    assert compare(three, three, {}).cost() == ""
 
 
 def managers(total: int, unreachable: int = 0) -> Quorum:
@@ -137,7 +138,7 @@ def test_a_plan_lists_switches_that_the_inventory_does_not_have_yet(
     settings: dict[str, bool], expected: str | None, tmp_path: Path
 ) -> None:
     shape = Shape(nodes=1, managers=1, insecure_consul=True)
-    static_cluster(tmp_path, {"lab-node-1": Endpoint("192.0.2.1", "root")}, shape)
+    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)}, shape)
     # The static driver knows no such machine, so the plan contacts no node.
     result = planning.plan(tmp_path, "lab", settings)
     updates = [c.details for c in result.changes if c.verb == "update"]
