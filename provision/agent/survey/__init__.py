@@ -9,7 +9,7 @@ from __future__ import annotations
 import socket
 from typing import Any, Dict, Mapping
 
-from provision.agent.survey import consul, docker, engine, owner
+from provision.agent.survey import consul, docker, engine, owner, stored
 
 _SECTIONS = {"owner": owner.read, "docker": docker.read, "consul": consul.read}
 
@@ -25,6 +25,7 @@ def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     info: Dict[str, Any] = {}
     if "engine" in requests:
         answer["engine"], info = engine.read()
+        answer["has_metrics"] = bool(stored.Disk().names(stored.METRICS))
     if "folders" in requests:
         answer["folders"] = engine.data_folders(requests["folders"]["paths"])
     for name, read in _SECTIONS.items():

@@ -11,6 +11,7 @@ import re
 from typing import Any, Dict, List, Mapping
 
 DEFAULT_ROOT = "/var/lib/docker"
+METRICS = "/var/lib/prometheus/metrics2"
 SERVICE_LABEL = "com.docker.swarm.service.name"
 REMOTE_TYPES = ("nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "fuse.glusterfs", "tmpfs")
 """File systems that keep nothing on the node's disks."""

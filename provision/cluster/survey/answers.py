@@ -43,6 +43,7 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
             if (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
         ),
         schedule=read_schedule(swarm),
+        has_metrics=bool(answer.get("has_metrics")),
         owner=dict(answer.get("owner", {})),
         docker=dict(answer.get("docker", {})),
         consul=dict(answer.get("consul", {})),

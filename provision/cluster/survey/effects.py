@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.survey.stored import METRICS, may_hold_data
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
@@ -120,6 +120,8 @@ def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
     for container in node.containers if node else ():
         if not container.service:
             yield Effect("delete", "container", container.name, name)
+    if node is not None and node.has_metrics:
+        yield Effect("delete", "folder", METRICS, name, "the metrics that Prometheus has stored")
     # Without a manager, a volume that looks unused may belong to a service.
     is_uncertain = node is not None and node.is_in_swarm and survey.manager is None
     for volume in volumes_on(survey, name):

@@ -97,6 +97,7 @@ class NodeSurvey:
         services: the services of this node's swarm; None unless it is a manager with a quorum.
         available: the nodes of that swarm that are ready and take tasks.
         schedule: the tasks of that swarm, and what decides where they can run.
+        has_metrics: whether Prometheus has stored metrics on the node.
         owner, docker, consul: the answers of the files in ``provision.agent.survey``.
     """
 
@@ -111,6 +112,7 @@ class NodeSurvey:
     services: tuple[Service, ...] | None = None
     available: frozenset[str] = frozenset()
     schedule: Schedule = field(default_factory=Schedule)
+    has_metrics: bool = False
     owner: Mapping[str, Any] = field(default_factory=dict)
     docker: Mapping[str, Any] = field(default_factory=dict)
     consul: Mapping[str, Any] = field(default_factory=dict)
