@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from provision.cli.app import run
 from provision.cluster import plan as planning
 from provision.cluster.cluster import declared_shape
 from provision.cluster.plan import compare
@@ -143,3 +144,41 @@ def test_a_plan_lists_switches_that_the_inventory_does_not_have_yet(
     result = planning.plan(tmp_path, "lab", settings)
     updates = [c.details for c in result.changes if c.verb == "update"]
     assert updates == ([expected] if expected else [])
+
+
+def test_a_plan_takes_the_options_of_up_and_refuses_the_same(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "state"))
+    monkeypatch.chdir(tmp_path)
+    for options in (
+        ["--driver", "dokcer"],
+        ["--driver", "static"],
+        ["--driver", "docker", "--driver-option", "color=red"],
+        ["a=root@127.0.0.1:1", "--no-consul", "-e", "consul_dns=true"],
+        ["a=root@127.0.0.1:1", "b=root@127.0.0.1:1", "--no-install"],
+    ):
+        errors = []
+        for command in ("plan", "up"):
+            assert run([command, *options, "--yes", "--delete-volumes", "--timeout", "5"]) == 2
+            errors.append(capsys.readouterr().err)
+        assert errors[0] == errors[1]
+        assert "No such option" not in errors[0]
+    assert not (tmp_path / "state").exists()
+
+
+def test_a_plan_hides_values_that_may_be_secret(tmp_path: Path) -> None:
+    static_cluster(tmp_path, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)})
+    variables = {
+        "docker_log_max_size": "20m",
+        "docker_repository_url": "https://ann:hunter2@mirror.example",
+        "consul_gossip_key": "hunter2",
+        "own": "hunter2",
+    }
+    result = planning.plan(tmp_path, "lab", {}, variables=variables)
+    assert result.variables == {
+        "docker_log_max_size": (None, "20m"),
+        "docker_repository_url": (None, "(hidden)"),
+        "consul_gossip_key": ("(hidden)", "(hidden)"),
+        "own": (None, "(hidden)"),
+    }

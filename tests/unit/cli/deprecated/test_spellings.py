@@ -34,8 +34,8 @@ def up_calls(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
     """Record the arguments of `up`, and stop it before it creates machines."""
     calls = []
 
-    def up(workspace: Path, name: str, shape: dict[str, Any], **options: Any) -> None:
-        calls.append(shape | options)
+    def up(workspace: Path, name: str, request: Any, **options: Any) -> None:
+        calls.append({"named": request.named} | options)
         raise MachineError("stopped")
 
     monkeypatch.setattr(up_module, "up", up)
