@@ -35,25 +35,29 @@ def read() -> Optional[Dict[str, Any]]:
 def begin(swarm: Mapping[str, Any], staying: List[str]) -> None:
     """Record the running containers, and set aside the anonymous volumes of tasks.
 
+    The entries of an interrupted restart stay in the record.
+
     Parameters:
         swarm: what the controller needs to finish the restart.
         staying: the IDs of the tasks that come back on this node.
     """
     engine = Engine()
     root = engine.get("/info")["DockerRootDir"]
-    record: Dict[str, Any] = {"swarm": swarm, "containers": [], "volumes": []}
+    record = read() or {"swarm": {"node": "", "tasks": []}, "containers": [], "volumes": []}
+    record["swarm"]["node"] = swarm["node"] or record["swarm"]["node"]
+    _extend(record["swarm"]["tasks"], swarm["tasks"], "service_id", "number")
     rows = engine.get("/containers/json")
     running = filter(None, (engine.find("/containers/" + row["Id"] + "/json") for row in rows))
     # In this order, a container starts after the one whose network it shares.
     for container in sorted(running, key=lambda container: container["Created"]):
         slot, _, task = _task_name(container).rpartition(".")
         if not task and not container["HostConfig"].get("AutoRemove"):
-            record["containers"].append({"id": container["Id"], "name": container["Name"][1:]})
+            entry = {"id": container["Id"], "name": container["Name"][1:]}
+            _extend(record["containers"], [entry], "id")
         for mount in _anonymous_volumes(container) if task in staying else ():
             kept = os.path.join(root, "provision-kept", mount["Name"])
-            record["volumes"].append(
-                {"slot": slot, "target": mount["Destination"], "kept": kept, "at": mount["Source"]}
-            )
+            entry = {"slot": slot, "target": mount["Destination"], "at": mount["Source"]}
+            _extend(record["volumes"], [dict(entry, kept=kept)], "slot", "target")
     _write(record)
     for volume in record["volumes"]:
         _set_aside(volume)
@@ -73,24 +77,38 @@ def start_containers() -> List[str]:
     return failures
 
 
-def hand_over(seconds: float) -> List[Dict[str, str]]:
-    """Give the anonymous volumes to the new tasks, and return those that no task uses yet."""
+def hand_over(seconds: float, retired: List[str]) -> List[str]:
+    """Give the anonymous volumes to the new tasks, and return the slots that still lack one.
+
+    Parameters:
+        retired: the IDs of tasks that Swarm is shutting down.
+    """
     record = read() or {"volumes": []}
     engine, deadline = Engine(), time.monotonic() + seconds
     while record["volumes"] and time.monotonic() < deadline:
         rows = engine.get("/containers/json", {"filters": {"status": ["created", "running"]}})
+        rows = [row for row in rows if _task_name(row).rpartition(".")[2] not in retired]
         for volume in list(record["volumes"]):
             if _offer(engine, record, volume, rows):
                 record["volumes"].remove(volume)
                 _write(record)
         time.sleep(0.01)
-    return list(record["volumes"])
+    return [volume["slot"] for volume in record["volumes"]]
 
 
-def end() -> None:
-    """Remove the record."""
-    if os.path.exists(RECORD):
-        os.remove(RECORD)
+def end() -> List[Dict[str, str]]:
+    """Remove the record, and return the anonymous volumes that no task has taken."""
+    record = read()
+    if record is None:
+        return []
+    os.remove(RECORD)
+    return [volume for volume in record["volumes"] if os.path.isdir(volume["kept"])]
+
+
+def _extend(entries: List[Dict[str, Any]], new: List[Dict[str, Any]], *keys: str) -> None:
+    """Append the entries that differ from all present ones in some of the keys."""
+    present = [[entry[key] for key in keys] for entry in entries]
+    entries.extend(entry for entry in new if [entry[key] for key in keys] not in present)
 
 
 def _offer(
@@ -137,7 +155,7 @@ def _offer(
 
 
 def _set_aside(volume: Mapping[str, str]) -> None:
-    if os.path.isdir(volume["kept"]):
+    if os.path.isdir(volume["kept"]) or not os.path.isdir(volume["at"]):
         return
     try:
         os.makedirs(os.path.dirname(volume["kept"]), mode=0o700, exist_ok=True)

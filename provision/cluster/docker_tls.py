@@ -125,7 +125,7 @@ class Expiry:
 def server_names(cluster: Cluster, machine: str) -> list[str]:
     """Return all names and addresses that clients may use for a machine."""
     endpoint = cluster.endpoints[machine]
-    sans = {entry.name: entry.tls_sans for entry in cluster.shape.named}
+    sans = {node.name: node.tls_sans for node in cluster.declaration.nodes}
     names = [machine, endpoint.address, endpoint.cluster_address, "localhost", "127.0.0.1"]
     return list(dict.fromkeys(filter(None, [*names, *sans.get(machine, ())])))
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import Operation
+from provision.cluster.swarm.restart import configure
 from provision.errors import MachineError, UsageError
 from provision.located import dump_data, plain_yaml
 from provision.machines.store import ClusterStore
@@ -62,11 +63,11 @@ def install(operation: Operation, node: str | None) -> Node:
     cluster = operation.cluster
     first_manager = operation.view.managers[0]
     host = cluster.node(node) if node else _saved_prometheus_node(cluster) or first_manager
-    has_consul = cluster.shape.has_consul
+    has_consul = cluster.has_consul
     operation.require(consul.CHECKS[:1] if has_consul else swarm.CHECKS[:1])
     _declare(cluster.store, host)
     operation.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
-    operation.play("monitoring", {} if has_consul else {"monitoring_hosts": "all"})
+    configure(operation, "monitoring", variables={} if has_consul else {"monitoring_hosts": "all"})
     if findings := monitoring.targets(host).settle(operation.view, SETTLE_TIMEOUT):
         lines = "".join(f"\n  {finding}" for finding in findings)
         raise MachineError(

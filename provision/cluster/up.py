@@ -18,10 +18,9 @@ from provision.cluster.creation import create_missing, prepare, raise_failures
 from provision.cluster.driver_choice import remove_failed_attempt
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.nodes.removal import reduce
-from provision.cluster.operation import Operation, SwarmOperation, convert_no_answer
+from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.plan import Plan, propose, refuse, with_dry_run
-from provision.cluster.playbooks import Changes, run_playbooks
 from provision.cluster.project_file import ProjectFile
 from provision.cluster.project_links import linked
 from provision.cluster.request import ClusterRequest
@@ -31,7 +30,7 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
-from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, restart_outdated
+from provision.cluster.swarm.restart import configure
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
 from provision.machines.store import ClusterStore
@@ -159,7 +158,7 @@ def up(
         cluster, plan, choice = proposal.cluster, proposal.plan, proposal.choice
         if plan.reduces:
             _ask(with_dry_run(proposal, sessions) if install else plan, approve, consent)
-        specs, has_consul = cluster.declaration.specs(), cluster.has_consul
+        specs, has_consul = proposal.specs, cluster.has_consul
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
         if choice.reason:
             output.progress("", f"driver {choice.driver}: {choice.reason}")
@@ -288,29 +287,15 @@ def install(context: UpContext, output: PhaseOutput) -> None:
     if not context.install:
         return
     versions.prepare(context.cluster, context.sessions)
-    changes = Changes()
-    is_new = "running" not in context.machines.values()
-    run_playbooks(
-        context.cluster,
-        ["install"],
-        sessions=context.sessions,
-        subscribers=[output, changes],
-        variables={
-            "docker_restart": is_new,  # Existing nodes must be drained before Docker restarts.
-            "docker_warn_of_fallback": False,
-            **context.cluster.variables,
-        },
+    operation = Operation(
+        context.cluster, context.sessions, lambda line: output.progress("", line), [output]
     )
-    nodes = output.nodes  # The restarts below run on one node at a time.
-    outdated = [host for host, tasks in changes.by_host.items() if CONFIG_CHECK_TASK in tasks]
-    if outdated and not is_new:
-        operation = SwarmOperation(
-            context.cluster, context.sessions, lambda line: output.progress("", line), [output]
-        )
-        with convert_no_answer():
-            restart_outdated(operation, outdated, wait=context.wait)
+    variables = {"docker_warn_of_fallback": False, **context.cluster.variables}
+    configure(operation, "install", variables=variables, wait=context.wait)
     for line in versions.finish(context.cluster, context.sessions):
         output.progress("", f"warning: {line}")
+    names = list(context.cluster.endpoints)
+    nodes = names[0] if len(names) == 1 else quantity(len(names), "node")
     output.result = f"{nodes}, {output.changes}"
 
 

@@ -88,7 +88,7 @@ def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     from provision.cluster.machine.lifecycle import provision
 
     with open_output(ctx) as output:
-        provision(find_machines(ctx, names), subscribers=[output])
+        provision(find_machines(ctx, names), progress=output.progress, subscribers=[output])
 
 
 @click.command("upgrade")
@@ -103,7 +103,7 @@ def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     from provision.cluster.machine.lifecycle import upgrade
 
     with open_output(ctx) as output:
-        upgrade(find_machines(ctx, names), subscribers=[output])
+        upgrade(find_machines(ctx, names), progress=output.progress, subscribers=[output])
 
 
 @click.command("regenerate-certs")

@@ -11,12 +11,13 @@ from provision.cluster.creation import on_each_machine, raise_failures
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
 from provision.cluster.nodes.removal import forget
-from provision.cluster.playbooks import run_playbooks
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.survey.model import Survey
+from provision.cluster.swarm.restart import configure, operation_on
+from provision.cluster.swarm.upgrade import upgrade_machines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
@@ -65,7 +66,8 @@ def _start(
     renewed = [name for name in names if name in issued]
     if renewed:
         progress(", ".join(renewed), "new certificate: the address or the expiry date has changed")
-        run_playbooks(cluster, ["tls"], subscribers=subscribers, limit=renewed)
+        with operation_on(cluster, progress, subscribers) as operation:
+            configure(operation, "tls", renewed)
 
 
 def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Progress) -> None:
@@ -189,23 +191,34 @@ def regenerate(
                 progress(name, "new certificate")
             if issued.client:
                 progress("", f"cluster {cluster.name}: new client certificate")
-            run_playbooks(cluster, ["tls"], subscribers=subscribers, limit=issued.servers)
+            with operation_on(cluster, progress, subscribers) as operation:
+                configure(operation, "tls", issued.servers)
 
 
-def upgrade(machines: Sequence[ClusterMachine], *, subscribers: Sequence[Subscriber] = ()) -> None:
+def upgrade(
+    machines: Sequence[ClusterMachine],
+    *,
+    progress: Progress = lambda name, line: None,
+    subscribers: Sequence[Subscriber] = (),
+) -> None:
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
     for group in by_cluster(machines):
-        with open_for_change(group) as cluster:
-            names = [machine.name for machine in group]
-            run_playbooks(cluster, ["docker_upgrade"], subscribers=subscribers, limit=names)
+        with (
+            open_for_change(group) as cluster,
+            operation_on(cluster, progress, subscribers) as operation,
+        ):
+            upgrade_machines(operation, [machine.name for machine in group])
 
 
 def provision(
-    machines: Sequence[ClusterMachine], *, subscribers: Sequence[Subscriber] = ()
+    machines: Sequence[ClusterMachine],
+    *,
+    progress: Progress = lambda name, line: None,
+    subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Install and configure Docker as declared. Raises MachineError."""
     for group in by_cluster(machines):
         with open_for_change(group) as cluster:
             docker_tls.ensure(cluster)
-            names = [machine.name for machine in group]
-            run_playbooks(cluster, ["docker"], subscribers=subscribers, limit=names)
+            with operation_on(cluster, progress, subscribers) as operation:
+                configure(operation, "docker", [machine.name for machine in group])

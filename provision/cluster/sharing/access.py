@@ -6,7 +6,7 @@ import shlex
 import socket
 import ssl
 from collections.abc import Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,8 +17,9 @@ from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.docker_tls import TlsFiles
 from provision.cluster.grants import Grant, Grants
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
-from provision.cluster.playbooks import run_playbooks
 from provision.cluster.swarm import credentials
+from provision.cluster.swarm.comeback import interrupted
+from provision.cluster.swarm.restart import configure
 from provision.errors import ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
 from provision.runner.events import Subscriber
@@ -70,7 +71,8 @@ def grant(
         docker_tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
-        return AccessChange(cluster, new_grant, nodes_refusing(cluster, new_grant))
+            findings = nodes_refusing(cluster, new_grant) or access.unfinished_restarts()
+        return AccessChange(cluster, new_grant, findings)
 
 
 def revoke(
@@ -105,7 +107,7 @@ def revoke(
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
             access.replace_join_tokens()
-            findings = nodes_accepting(cluster, revoked_grant)
+            findings = nodes_accepting(cluster, revoked_grant) or access.unfinished_restarts()
             if rotate and not findings:
                 access.replace_consul_secrets()
         if not findings:
@@ -124,31 +126,35 @@ class _NodeAccess:
     ) -> None:
         self._cluster, self._progress, self._subscribers = cluster, progress, subscribers
         self._sessions = SessionPool()
+        self._operation = SwarmOperation(
+            cluster, self._sessions, lambda line: progress("", line), subscribers
+        )
 
     def update_nodes(self) -> None:
         """Update the SSH keys and the accepted authorities on all nodes."""
-        self._play("access")
+        with self._reported("access"):
+            self._operation.play("access")
         for machine in self._cluster.endpoints:
-            self._play("tls", machine)
+            with self._reported("tls", machine):
+                configure(self._operation, "tls", [machine])
 
-    def _play(self, playbook: str, *limit: str) -> None:
+    def unfinished_restarts(self) -> list[Finding]:
+        """Return the nodes whose restart may have left nodes drained or paused."""
+        return [
+            Finding(node.name, "has not finished the restart of Docker")
+            for node in interrupted(self._operation.view)
+        ]
+
+    @contextmanager
+    def _reported(self, playbook: str, machine: str = "") -> Iterator[None]:
         try:
-            run_playbooks(
-                self._cluster,
-                [playbook],
-                sessions=self._sessions,
-                subscribers=self._subscribers,
-                limit=limit,
-            )
+            yield
         except ProvisionError as error:
-            self._progress(" ".join(limit), f"{playbook}: {error}")
+            self._progress(machine, "; ".join(filter(None, (f"{playbook}: {error}", error.hint))))
 
     def replace_join_tokens(self) -> None:
-        operation = SwarmOperation(
-            self._cluster, self._sessions, lambda line: self._progress("", line), self._subscribers
-        )
         try:
-            credentials.rotate_tokens(operation)
+            credentials.rotate_tokens(self._operation)
         except NoAnswer as error:
             self._progress("", f"the swarm's join tokens were not replaced: {error}")
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
 from provision.cluster.survey.tasks import Schedule, Task
 
 _NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|.*\.sock")
@@ -38,10 +38,14 @@ class Fate:
     rivals: frozenset[str] = frozenset()
 
 
-def fates(survey: Survey, name: str) -> list[Fate]:
-    """Return the fate of each task on a node. Without a manager's answer, there are none."""
-    node = survey.nodes[name]
-    identity = node.swarm.get("NodeID")
+def fates(survey: Survey, name: str, identity: str = "") -> list[Fate]:
+    """Return the fate of each task on a node. Without a manager's answer, there are none.
+
+    Parameters:
+        identity: the node's ID in the swarm, in case the node did not answer.
+    """
+    node = survey.nodes.get(name) or NodeSurvey(name)
+    identity = identity or node.swarm.get("NodeID", "")
     schedules = (other.schedule for other in survey.nodes.values())
     schedule = next((s for s in schedules if identity in [n["ID"] for n in s.nodes]), Schedule())
     others = [row for row in schedule.nodes if row["ID"] != identity]
@@ -53,10 +57,10 @@ def fates(survey: Survey, name: str) -> list[Fate]:
         data = local_data(survey, node, task)
         allowed = [row for row in others if all(meets(row, text) for text in task.constraints)]
         destination, obstacle = _place(task, allowed, placed)
-        if task.is_global:
-            result.append(Fate(task, "restart", "it is a global service", data))
-        elif task.restart == "none":
+        if task.restart == "none":
             result.append(Fate(task, "stop", "its restart condition is 'none'", data))
+        elif task.is_global:
+            result.append(Fate(task, "restart", "it is a global service", data))
         elif data:
             reason, rivals = f"stays with {', '.join(data)}", frozenset(n["ID"] for n in allowed)
             result.append(Fate(task, "restart", reason, data, bool(destination), rivals))
@@ -76,7 +80,7 @@ def local_data(survey: Survey, node: NodeSurvey, task: Task) -> tuple[str, ...]:
     Only its container knows the volumes that the image declares, and only its service knows the
     mounts of a task that has no container yet.
     """
-    users = [
+    users: list[Container | Service] = [
         *(container for container in node.containers if container.task == task.id),
         *(service for service in survey.services if service.name == task.service),
     ]

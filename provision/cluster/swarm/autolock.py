@@ -38,7 +38,7 @@ def declare(operation: Operation, enabled: bool) -> None:
         MachineError: the change does not reach a manager.
     """
     cluster = operation.cluster
-    cluster.shape = dataclasses.replace(cluster.shape, autolock=enabled)
+    cluster.declaration = dataclasses.replace(cluster.declaration, autolock=enabled)
     cluster.save()
     operation.module(
         answering_manager(operation.view), "docker_swarm", {"autolock_managers": enabled}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +11,7 @@ from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
 from provision.errors import MachineError
 from provision.verify.checks import swarm
+from provision.waiting import attempts
 
 ROLES = ("worker", "manager")
 
@@ -87,15 +87,14 @@ def rotate_authority(operation: SwarmOperation) -> None:
 
 
 def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
-    deadline, reported_count = time.monotonic() + ROTATION_TIMEOUT, 0
-    while True:
+    reported_count = 0
+    for elapsed in attempts(ROTATION_TIMEOUT):
         try:
             settings = _swarm_settings(operation.view, manager)
             rows = operation.view.engine(manager, "list the swarm's nodes").get("/nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
-            if time.monotonic() > deadline:
+            if elapsed >= ROTATION_TIMEOUT:
                 raise
-            time.sleep(0.5)
             continue
         missing = [r["Description"]["Hostname"] for r in rows if not _has_certificate(r, settings)]
         if len(rows) - len(missing) > reported_count:
@@ -106,14 +105,13 @@ def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
         in_progress = settings.get("RootRotationInProgress")
         if not missing and not in_progress and all(_trusts_ca(row, settings) for row in rows):
             return
-        if time.monotonic() > deadline:
+        if elapsed >= ROTATION_TIMEOUT:
             raise MachineError(
                 f"after {ROTATION_TIMEOUT:g} s these nodes have no certificate of the new CA: "
                 f"{', '.join(missing) or 'none, but the rotation is not complete'}",
                 hint="start these nodes or remove them with `provision node remove`, then run the "
                 "same command again; both CAs are valid until then",
             )
-        time.sleep(0.5)
 
 
 def _has_certificate(row: dict[str, Any], settings: dict[str, Any]) -> bool:

@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
+from provision.cluster.swarm import hold
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError, UsageError
+from provision.waiting import attempts
 
 RETRY_TIMEOUT = 90.0
 """Seconds to retry a step, because the previous step reaches other managers with a delay."""
 
 _TEMPORARY_ERRORS = ("leader", "not down", "demote it first", "deadline", "rpc error", "raft")
 """Substrings that identify transient errors, such as those during a leader election."""
-
-Result = TypeVar("Result")
 
 
 def swarm_exists(view: ClusterView) -> bool:
@@ -59,6 +57,7 @@ def leave(
             hint=f"run `docker swarm leave` on {node.name} if it should leave that swarm",
         )
     for entry in entries:
+        hold.release(operation, manager, entry.id)
         if is_reachable and entry.state == "ready":
             drain(operation, node, manager, entry.id, wait)
         demote(operation, manager, entry)
@@ -96,14 +95,13 @@ def _membership(view: ClusterView, node: Node) -> tuple[str, str]:
     return str(swarm.get("LocalNodeState") or "inactive"), str(swarm.get("NodeID") or "")
 
 
-def _retry(step: Callable[[], Result]) -> Result:
+def _retry(step: Callable[[], object]) -> None:
     """Run a step, and repeat it after temporary errors for up to RETRY_TIMEOUT seconds."""
-    deadline = time.monotonic() + RETRY_TIMEOUT
-    while True:
+    for elapsed in attempts(RETRY_TIMEOUT):
         try:
-            return step()
+            step()
+            return
         except MachineError as error:
             is_temporary = any(text in error.message for text in _TEMPORARY_ERRORS)
-            if not is_temporary or time.monotonic() > deadline:
+            if not is_temporary or elapsed >= RETRY_TIMEOUT:
                 raise
-        time.sleep(0.5)

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-import dataclasses
-import time
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
-from provision.access.swarm import active, answering_manager, member, tasks
+from provision.access.swarm import active, answering_manager, member, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import Fate, fates
+from provision.cluster.survey.tasks import Task
 from provision.errors import MachineError
-from provision.terminal import quantity
+from provision.terminal import clean, quantity
+from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
+from provision.waiting import attempts
 
 DRAIN_TIMEOUT = 180.0
 """Seconds to wait until the tasks of a drained node run on other nodes."""
@@ -19,11 +23,56 @@ DRAIN_TIMEOUT = 180.0
 POLL_INTERVAL = 0.5
 """Seconds between two requests for the state of tasks."""
 
+NO_ROOM_POLLS = 6
+"""How many times in a row Swarm must find no node for a task before the wait for it ends."""
+
+
+class Slot(NamedTuple):
+    """The place of a replica in its service. Each new task of the replica has the same slot.
+
+    Parameters:
+        number: 0 in a global service, which has one slot per node.
+    """
+
+    service: str
+    service_id: str
+    number: int
+
+    @classmethod
+    def of(cls, task: Task) -> Slot:
+        return cls(task.service, task.service_id, task.slot)
+
+    def __str__(self) -> str:
+        return clean(f"{self.service}.{self.number}" if self.number else self.service)
+
+    def history(self, all_tasks: Sequence[Mapping[str, Any]], node: str) -> list[Mapping[str, Any]]:
+        """Return the slot's tasks, oldest first. In a global service, those of a node's ID."""
+        own_tasks = [
+            task
+            for task in all_tasks
+            if (task["ServiceID"], task.get("Slot", 0)) == (self.service_id, self.number)
+            and (self.number or task.get("NodeID") == node)
+        ]
+        return sorted(own_tasks, key=lambda task: str(task["CreatedAt"]))
+
+    def current(
+        self, all_tasks: Sequence[Mapping[str, Any]], node: str
+    ) -> Mapping[str, Any] | None:
+        """Return the task that is meant to run in the slot, or None."""
+        history = reversed(self.history(all_tasks, node))
+        return next((t for t in history if t["DesiredState"] not in ("shutdown", "remove")), None)
+
+
+def look_at(operation: Operation, names: Collection[str]) -> Survey:
+    """Return the containers, volumes and services that some nodes know."""
+    skip = {node.name: "not asked" for node in operation.view.nodes if node.name not in names}
+    return look(operation.cluster, operation.sessions, parts=["engine"], skip=skip)
+
 
 def set_availability(
     operation: Operation, node: Node, availability: str, *, wait: float | None = DRAIN_TIMEOUT
 ) -> None:
-    """Set a node's availability and save it in the cluster's shape.
+    """Set a node's availability and save it in the cluster's declaration.
 
     Parameters:
         wait: the same as for ``drain``. None does not wait.
@@ -34,129 +83,140 @@ def set_availability(
     manager = answering_manager(operation.view)
     identity = member(operation.view, manager, node.name).id
     cluster = operation.cluster
-    cluster.shape = cluster.shape.with_availability(node.name, availability)
-    if cluster.node(node.name).availability != availability:  # managers are drained by default
-        explicit_values = {**cluster.shape.availability, node.name: availability}
-        cluster.shape = dataclasses.replace(cluster.shape, availability=explicit_values)
+    cluster.declaration = cluster.declaration.with_availability(node.name, availability)
     cluster.save()
-    moving = _services(operation.view, manager, identity) if availability == "drain" else {}
-    _apply_availability(operation, manager, node, identity, availability)
-    if availability == "drain" and wait is not None:
-        _wait_for_moves(operation, manager, node, identity, moving, wait)
+    if availability == "drain":
+        drain(operation, node, manager, identity, wait)
+    else:
+        _apply_availability(operation, manager, node, identity, availability)
 
 
 def drain(
-    operation: Operation, node: Node, manager: Node, identity: str, wait: float = DRAIN_TIMEOUT
+    operation: Operation,
+    node: Node,
+    manager: Node,
+    identity: str,
+    wait: float | None = DRAIN_TIMEOUT,
 ) -> None:
-    """Drain a node, and wait until its tasks run on other nodes.
+    """Drain a node, name the tasks that leave data behind, and wait until tasks run elsewhere.
 
     Parameters:
         manager: the manager that gets the request.
         identity: the node's ID in the swarm.
-        wait: seconds to wait until the tasks run on other nodes.
+        wait: seconds to wait until the tasks run on other nodes. None does not wait.
 
     Raises:
-        MachineError: the tasks do not run on other nodes in time. The node stays drained.
+        MachineError: the tasks do not run on other nodes in time, or cannot run there. The node
+            stays drained.
     """
-    moving = _services(operation.view, manager, identity)
+    survey = look_at(operation, [node.name, manager.name])
+    plan = fates(survey, node.name, identity)
+    for fate in plan:
+        if fate.data and not fate.task.is_global:
+            line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
+            operation.progress(f"{node.name}: warning: {clean(line)}")
     _apply_availability(operation, manager, node, identity, "drain")
-    _wait_for_moves(operation, manager, node, identity, moving, wait)
+    if wait is None:
+        return
+    slots = [Slot.of(fate.task) for fate in plan if _is_replaced(fate)]
+    if reasons := wait_for_moves(operation, manager, node, identity, slots, wait):
+        raise MachineError(
+            f"{node.name} is drained, but not all its tasks run on other nodes:"
+            + "".join(f"\n  {reason}" for reason in reasons),
+            hint=f"run `provision node activate {node.name}` to let tasks run there again",
+        )
+
+
+def _is_replaced(fate: Fate) -> bool:
+    return fate.task.mode == "Replicated" and fate.verb != "stop"
 
 
 def _apply_availability(
     operation: Operation, manager: Node, node: Node, identity: str, availability: str
 ) -> None:
-    args = {"hostname": identity, "availability": availability}
+    # Without its labels, an interrupted restart no longer changes the node's availability.
+    labels = [HOLD_LABEL, RESTART_LABEL]
+    args = {"hostname": identity, "availability": availability, "labels_to_remove": labels}
     changed = operation.module(manager, "docker_node", args)["changed"]
     state = {"drain": "drained", "pause": "paused", "active": "active"}[availability]
     operation.progress(f"{node.name}: {'' if changed else 'already '}{state}")
 
 
-def _services(view: ClusterView, manager: Node, identity: str) -> dict[str, int]:
-    """Return the services with tasks on a node, and their numbers of replicas.
-
-    The number is 0 for global services and jobs, whose tasks do not move.
-    """
-    specs = _service_specs(view, manager)
-    replicas = {}
-    for service in {task["ServiceID"] for task in active(tasks(view, manager, node=identity))}:
-        if service not in specs:  # The service was removed, so its tasks will end.
-            continue
-        replicated = (specs[service].get("Mode") or {}).get("Replicated") or {}
-        replicas[service] = int(replicated.get("Replicas", 1)) if replicated else 0
-    return replicas
-
-
-def _service_specs(view: ClusterView, manager: Node) -> dict[str, Any]:
-    """Return the specs of the swarm's services by ID."""
-    services = view.engine(manager, "list the swarm's services").get("/services")
-    return {service["ID"]: service["Spec"] for service in services}
-
-
-def _wait_for_moves(
+def wait_for_moves(
     operation: Operation,
     manager: Node,
     node: Node,
     identity: str,
-    moving: Mapping[str, int],
+    slots: Sequence[Slot],
     seconds: float,
-) -> None:
-    deadline = time.monotonic() + seconds
-    while reasons := _pending_moves(operation.view, manager, identity, moving):
-        if time.monotonic() > deadline:
-            lines = "".join(f"\n  {reason}" for reason in reasons)
-            raise MachineError(
-                f"{node.name} is drained, but not all its tasks run on other nodes after "
-                f"{seconds:g} s:{lines}",
-                hint=f"run `provision node activate {node.name}` to let tasks run there again",
-            )
-        time.sleep(POLL_INTERVAL)
-    if moving:
-        operation.progress(
-            f"{node.name}: the tasks of {quantity(len(moving), 'service')} run elsewhere"
-        )
-
-
-def _pending_moves(
-    view: ClusterView, manager: Node, identity: str, moving: Mapping[str, int]
+    *,
+    until_empty: bool = True,
 ) -> list[str]:
-    """Return the reasons why a node's tasks have not finished moving."""
+    """Wait until slots run on other nodes, and return the reasons why some still do not.
+
+    The wait ends early if Swarm finds no node for any of the remaining ones.
+
+    Parameters:
+        until_empty: also wait until all tasks on the node have ended.
+    """
+    if slots:
+        names = ", ".join(map(str, slots))
+        operation.progress(f"{node.name}: waiting for {names} to run on other nodes")
+    view, polls_without_room = operation.view, 0
+    for _ in attempts(seconds, POLL_INTERVAL):
+        reasons, is_hopeless = pending_moves(view, manager, identity, slots, until_empty)
+        polls_without_room = polls_without_room + 1 if is_hopeless else 0
+        if not reasons or polls_without_room >= NO_ROOM_POLLS:
+            break
+    if slots and not reasons:
+        services = quantity(len({slot.service for slot in slots}), "service")
+        operation.progress(f"{node.name}: the tasks of {services} run elsewhere")
+    return reasons
+
+
+def pending_moves(
+    view: ClusterView, manager: Node, identity: str, slots: Sequence[Slot], until_empty: bool
+) -> tuple[list[str], bool]:
+    """Return why a node's tasks have not finished moving, and whether waiting cannot help."""
     try:
-        remaining = active(tasks(view, manager, node=identity))
-        reasons = [f"{quantity(len(remaining), 'task')} still on the node"] if remaining else []
-        specs = _service_specs(view, manager) if moving else {}
-        for service, replicas in moving.items():
-            if service not in specs:  # The service was removed in the meantime.
-                continue
-            service_tasks = tasks(view, manager, service=service)
-            running = [
-                task
-                for task in service_tasks
-                if task.get("NodeID") != identity
-                and task["DesiredState"] == "running"
-                and task["Status"]["State"] == "running"
-            ]
-            if len(running) < replicas:
-                reasons.append(
-                    f"{len(running)} of {replicas} replicas of {specs[service]['Name']} run "
-                    f"elsewhere{_latest_error(service_tasks)}"
-                )
-        return reasons
+        all_tasks = tasks(view, manager)
+        own_tasks = [task for task in active(all_tasks) if task.get("NodeID") == identity]
+        remaining = len(own_tasks) if until_empty else 0
+        reasons = [f"{quantity(remaining, 'task')} still on the node"] if remaining else []
+        # A slot without a task belongs to a service that was removed or scaled down.
+        current = {slot: task for slot in slots if (task := slot.current(all_tasks, identity))}
+        late = {
+            slot: task
+            for slot, task in current.items()
+            if task.get("NodeID") == identity or task["Status"]["State"] != "running"
+        }
+        for service, slot in {slot.service: slot for slot in late}.items():
+            total = sum(other.service == service for other in current)
+            moved = total - sum(other.service == service for other in late)
+            cause = latest_error(slot.history(all_tasks, identity))
+            reasons.append(
+                f"{moved} of {total} replicas of {clean(service)} run elsewhere"
+                + (f" ({cause})" if cause else "")
+            )
+        errors = [str(task["Status"].get("Err")) for task in late.values()]
+        if remaining or not late or not all("no suitable node" in text for text in errors):
+            return reasons, False
+        # A new leader finds no node until the nodes have reported to it.
+        return reasons, all(entry.state != "unknown" for entry in members(view, manager))
     except NoAnswer as error:
-        return [str(error)]
+        return [str(error)], False
 
 
-def _latest_error(service_tasks: Sequence[Mapping[str, Any]]) -> str:
-    """Return the latest error of a service's tasks in parentheses, or ""."""
-    newest_first = sorted(service_tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
-    errors = [task["Status"].get("Err") for task in newest_first if task["Status"].get("Err")]
-    return f" ({errors[0]})" if errors else ""
+def latest_error(history: Sequence[Mapping[str, Any]]) -> str:
+    """Return the last error among a slot's tasks, or ""."""
+    errors = [task["Status"]["Err"] for task in history if task["Status"].get("Err")]
+    return clean(str(errors[-1])) if errors else ""
 
 
 def change_labels(
     operation: Operation, node: Node, new: Mapping[str, str], removed: Collection[str]
 ) -> None:
-    """Set and remove labels of a node, and save its labels in the cluster's shape.
+    """Set and remove labels of a node, and save its labels in the cluster's declaration.
 
     Parameters:
         new: the labels to set.
@@ -168,9 +228,9 @@ def change_labels(
     manager = answering_manager(operation.view)
     identity = member(operation.view, manager, node.name).id
     cluster = operation.cluster
-    present_labels = cluster.shape.labels.get(node.name, {})
+    present_labels = cluster.declaration.node(node.name).labels
     kept_labels = {key: text for key, text in present_labels.items() if key not in removed}
-    cluster.shape = cluster.shape.with_labels(node.name, {**kept_labels, **new})
+    cluster.declaration = cluster.declaration.with_labels(node.name, {**kept_labels, **new})
     cluster.save()
     args = {"hostname": identity, "labels": dict(new), "labels_to_remove": list(removed)}
     labels = operation.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}

@@ -1,169 +1,388 @@
-"""Do a rolling restart of the swarm's Docker Engines."""
+"""Restart Docker Engines, one at a time. Every command that restarts an Engine does it here.
+
+Tasks without local data move to other nodes first. The others wait for their node: ``hold`` pauses
+the nodes that could take them, and ``comeback`` restores everything afterward.
+"""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import asdict
+from typing import Any
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
-from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
-from provision.cluster.swarm.autolock import unlock
-from provision.cluster.swarm.departure import swarm_exists
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
-from provision.errors import MachineError
-from provision.verify.checks import swarm
+from provision.cluster.cluster import Cluster
+from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.playbooks import run_playbooks
+from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.cluster.survey.restart import Fate, fates, of_restart, services_with_data
+from provision.cluster.swarm import autolock, hold
+from provision.cluster.swarm.comeback import Returning, bring_back, interrupted, on_node
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
+from provision.errors import MachineError, ProvisionError
+from provision.machines.driver import Progress
+from provision.runner.events import Event, HostFinished, Subscriber
+from provision.terminal import clean
+from provision.transport.pool import SessionPool
+from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 
-CONFIG_CHECK_TASK = "docker : Compare the running Docker with its configuration"
-"""The task that reports a change on nodes whose Engine runs with an old configuration."""
+NEEDS_RESTART = "docker_needs_restart"
+"""The fact with which the role docker says that an Engine runs with an old configuration."""
 
-RESTART_HANDLER = "docker : Restart Docker"
-"""The handler that CONFIG_CHECK_TASK notifies."""
+REJOIN_AFTER_FAILURE = 45.0
+"""Seconds to wait for an Engine after its restart has failed. It may never come back."""
+
+_restarting: ContextVar[str] = ContextVar("restarting", default="")
 
 
-def restart_outdated(
-    operation: SwarmOperation, names: Sequence[str], *, wait: float = DRAIN_TIMEOUT
+class Outdated:
+    """Collect the hosts of a run whose Engines need a restart.
+
+    Attributes:
+        nodes: their names.
+    """
+
+    def __init__(self) -> None:
+        self.nodes: set[str] = set()
+
+    def __call__(self, event: Event) -> None:
+        if isinstance(event, HostFinished):
+            facts = event.result.get("ansible_facts")
+            if isinstance(facts, Mapping) and facts.get(NEEDS_RESTART) in (True, "True"):
+                self.nodes.add(event.host)
+
+
+@contextmanager
+def operation_on(
+    cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
+) -> Iterator[Operation]:
+    """Return an operation for the commands on single machines, which open their cluster first."""
+    with SessionPool() as sessions:
+        yield Operation(cluster, sessions, lambda line: progress("", line), subscribers)
+
+
+def configure(
+    operation: Operation,
+    playbook: str,
+    names: Sequence[str] = (),
+    *,
+    variables: Mapping[str, Any] | None = None,
+    wait: float = DRAIN_TIMEOUT,
 ) -> None:
-    """Restart Engines that run with an old configuration, one after another.
-
-    Each node is drained first, and has to be ready in the swarm again before the next one. Without
-    a healthy swarm, no node is drained.
+    """Run a playbook with the role docker, then restart the Engines that it has outdated.
 
     Parameters:
-        names: the nodes whose Engines need a restart.
-        wait: seconds to wait until the tasks of a node run on other nodes.
+        names: the nodes; all by default.
+        wait: the same as for ``out_of_service``.
 
     Raises:
-        MachineError: a node does not become ready again.
+        MachineError: the playbook or a restart failed. Run the same command again to continue.
     """
-    member_of = _healthy_members(operation)
-    nodes = [node for node in operation.view.nodes if node.name in names and node.name in member_of]
-    if outside_swarm := sorted(set(names) - {node.name for node in nodes}):
-        operation.play("docker", limit=outside_swarm)
+    outdated = Outdated()
+    run_playbooks(
+        operation.cluster,
+        [playbook],
+        sessions=operation.sessions,
+        subscribers=[*operation.subscribers, outdated],
+        variables={**(variables or {}), "docker_restart": False},
+        limit=names,
+    )
+    if str(operation.cluster.variables.get("docker_restart")).lower() in ("false", "no", "0"):
+        for name in sorted(outdated.nodes):
+            operation.progress(f"{name}: Docker needs a restart, but docker_restart is false")
+        return
+    with convert_no_answer():
+        # This comes after the playbook, which may repair what kept an Engine from starting.
+        for node in interrupted(operation.view, names):
+            if node.name not in outdated.nodes:
+                _finish(operation, node, wait)
+    only_docker = {"install": "docker", "monitoring": "tls"}.get(playbook, playbook)
+    restart_engines(operation, outdated.nodes, only_docker, wait=wait)
 
-    def order(node: Node) -> tuple[bool, bool]:
-        """Sort workers first and the leader last, so that there is only one election."""
-        return member_of[node.name].manager, member_of[node.name].leader
 
-    for node in sorted(nodes, key=order):
-        with out_of_service(operation, node, wait=wait, force=True):
-            operation.play("docker", limit=[node.name])
+def restart_engines(
+    operation: Operation, names: Collection[str], playbook: str, *, wait: float = DRAIN_TIMEOUT
+) -> None:
+    """Run a playbook that restarts Docker on one node after another.
+
+    Workers come first and the leader last, so that there is only one election.
+
+    Raises:
+        MachineError: a restart failed. Later nodes are unchanged.
+    """
+    if not names:
+        return
+    survey = look_at(operation, names)
+    unfinished = interrupted(operation.view, names)
+    nodes = [node for node in operation.view.nodes if node.name in names]
+    if idle := [
+        n.name for n in nodes if n not in unfinished and _is_idle(survey.nodes.get(n.name))
+    ]:
+        operation.play(playbook, limit=idle)
+
+    def order(node: Node) -> tuple[bool, int]:
+        return node not in unfinished, _rank(survey.nodes.get(node.name))
+
+    for node in sorted((node for node in nodes if node.name not in idle), key=order):
+        with convert_no_answer(), out_of_service(operation, node, wait=wait):
+            operation.play(playbook, limit=[node.name])
 
 
-def _healthy_members(operation: SwarmOperation) -> dict[str, Member]:
-    """Return the swarm's nodes by name. The result is empty without a healthy swarm."""
-    try:
-        if not swarm_exists(operation.view):
-            return {}
-        swarm_members = members(operation.view, answering_manager(operation.view))
-    except NoAnswer:
-        return {}
-    if any(m.state != "ready" or m.reachability not in ("", "reachable") for m in swarm_members):
-        return {}
-    return {member.name: member for member in swarm_members}
+def resume(operation: Operation, names: Collection[str] = ()) -> None:
+    """Finish interrupted restarts on some or all nodes. Only warn if that fails."""
+    for node in interrupted(operation.view, names):
+        start = "systemctl reset-failed docker.socket docker; systemctl start docker"
+        operation.view.run(node, "sh", "-c", start)
+        try:
+            _finish(operation, node, DRAIN_TIMEOUT)
+        except (ProvisionError, NoAnswer) as error:
+            operation.progress(f"{node.name}: warning: its restart cannot be finished: {error}")
 
 
 @contextmanager
 def out_of_service(
-    operation: SwarmOperation,
+    operation: Operation,
     node: Node,
     *,
     label: str = "",
     wait: float = DRAIN_TIMEOUT,
-    force: bool = False,
-) -> Iterator[Member]:
-    """Drain a node while the block restarts its Engine, and restore its availability afterwards.
+    force: bool = True,
+) -> Iterator[None]:
+    """Protect a node's tasks and containers while the block stops and starts its Engine.
 
-    If the block fails, the node stays drained.
+    If the block fails but the Engine runs, the node returns to service all the same. Otherwise the
+    error names the nodes that stay drained or paused. A nested call for the same node does nothing.
 
     Parameters:
-        label: a swarm label to set on the node while the block runs.
-        wait: seconds to wait until its tasks run on other nodes.
-        force: continue even if the wait times out. The remaining tasks stop during the restart.
+        label: a swarm label to set on the node before it is drained. The caller removes it.
+        wait: seconds to wait until tasks run on other nodes, and again until the others are back.
+        force: accept that tasks stop because no other node can run them.
 
     Raises:
-        MachineError: the tasks do not run on other nodes in time, or the node is not ready again.
+        MachineError: the restart is refused, or something does not come back.
+        NoAnswer: a node stopped answering before anything was changed.
     """
-    entry = member_of_node(operation, node)
-    is_only_manager = all(manager.name == node.name for manager in operation.view.managers)
-    manager = node if is_only_manager else answering_manager(operation.view, exclude=node)
-    if label:
-        change(operation, manager, entry, labels={label: "true"})
-    if not _can_tasks_move(operation, manager, entry):
-        operation.progress(
-            f"{node.name}: its tasks stop during the restart, because no other node is active"
-        )
-    else:
-        try:
-            drain(operation, node, manager, entry.id, wait)
-        except MachineError as error:
-            if not force:
-                raise
-            operation.progress(f"{node.name}: {error.message}; continuing anyway")
-    yield entry
-    _wait_until_ready(operation, node, entry)
-    change(
-        operation,
-        answering_manager(operation.view),
-        member_of_node(operation, node),
-        availability=node.availability,
-        labels_to_remove=[label] if label else [],
-    )
-
-
-def member_of_node(operation: SwarmOperation, node: Node) -> Member:
-    """Return a node's entry in the swarm.
-
-    Raises:
-        MachineError: the swarm has no entry or several entries with the node's name.
-    """
-    swarm_members = members(operation.view, answering_manager(operation.view))
-    matching = [member for member in swarm_members if member.name == node.name]
-    if len(matching) != 1:
-        raise MachineError(f"the swarm has {len(matching)} nodes with this name", host=node.name)
-    return matching[0]
-
-
-def change(operation: SwarmOperation, manager: Node, member: Member, **args: object) -> None:
-    """Change a node's entry in the swarm, with the arguments of the module docker_node."""
-    operation.module(manager, "docker_node", {"hostname": member.id, **args})
-
-
-def _can_tasks_move(operation: SwarmOperation, manager: Node, member: Member) -> bool:
-    """Return whether another node can run the tasks of a node."""
-    return any(
-        other.id != member.id and other.state == "ready" and other.availability == "active"
-        for other in members(operation.view, manager)
-    )
-
-
-def _wait_until_ready(operation: SwarmOperation, node: Node, entry: Member) -> None:
-    """Wait until a node has rejoined the swarm, and the swarm accepts changes."""
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while problem := _rejoin_problem(operation, node, entry):
-        unlock(operation)
-        if time.monotonic() > deadline:
-            raise MachineError(
-                f"the Docker Engine has restarted, but after {SETTLE_TIMEOUT:g} s {problem}",
-                host=node.name,
-                hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
-            )
-        time.sleep(0.5)
-    if findings := swarm.write.settle(operation.view, SETTLE_TIMEOUT):
-        raise MachineError("; ".join(map(str, findings)), host=node.name)
-
-
-def _rejoin_problem(operation: SwarmOperation, node: Node, previous: Member) -> str:
-    """Return why a node has not rejoined the swarm yet, or "" if it has."""
+    if _restarting.get() == node.name:
+        yield
+        return
+    survey, manager = _look(operation, node, wait)
+    plan = fates(survey, node.name)
+    if not force and not interrupted(operation.view, [node.name]):
+        _refuse_downtime(node, plan, survey)
+    token = _restarting.set(node.name)
     try:
-        current = member_of_node(operation, node)
-    except NoAnswer as error:
-        return f"no manager answers: {error.finding.reason}"
-    if current.id != previous.id:
-        return f"the node has a different ID in the swarm: {current.id} instead of {previous.id}"
-    if current.state != "ready":
-        return f"the node's state in the swarm is '{current.state}'"
-    if previous.manager and current.reachability != "reachable":
-        return "the other managers cannot reach the node"
-    return ""
+        with _explain_state(operation, node):
+            try:
+                if survey.nodes[node.name].engine == "running":
+                    _record(operation, survey, node, manager, plan)
+                if manager is not None:
+                    _take_out(operation, survey, node, manager, plan, label, wait, force=force)
+                yield
+            except (ProvisionError, NoAnswer):
+                with suppress(ProvisionError, NoAnswer):
+                    bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
+                raise
+            bring_back(operation, node, wait=wait)
+    finally:
+        _restarting.reset(token)
+
+
+def _finish(operation: Operation, node: Node, wait: float) -> None:
+    operation.progress(f"{node.name}: finishing the interrupted restart of Docker")
+    with _explain_state(operation, node):
+        bring_back(operation, node, wait=wait)
+
+
+def _is_idle(node: NodeSurvey | None) -> bool:
+    """Return whether a restart is known to affect nothing."""
+    if node is None or node.engine_error or node.is_in_swarm:
+        return False
+    return not any(container.is_running for container in node.containers)
+
+
+def _rank(node: NodeSurvey | None) -> int:
+    """Return 0 for a worker, 1 for a manager and 2 for the leader."""
+    if node is None or not node.swarm.get("ControlAvailable"):
+        return 0
+    own_rows = [row for row in node.schedule.nodes if row["ID"] == node.swarm.get("NodeID")]
+    return 1 + any((row.get("ManagerStatus") or {}).get("Leader") for row in own_rows)
+
+
+def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node | None]:
+    """Return the survey of a node and its swarm, and the manager that answered for the swarm."""
+
+    def survey_of(*names: str) -> Survey:
+        survey = look_at(operation, names)
+        for name, reason in survey.silent.items():
+            if name in names:
+                raise NoAnswer.for_action(
+                    "list what it holds", operation.cluster.node(name), reason
+                )
+        return survey
+
+    survey = survey_of(node.name)
+    own = survey.nodes[node.name]
+    if not own.is_in_swarm:
+        return survey, None
+    identity = str(own.swarm.get("NodeID"))
+    manager = hold.manager_of(operation.view, identity, node)
+    if manager is not None:
+        _finish_others(operation, manager, identity, wait)
+        survey = survey_of(node.name, manager.name)
+        if survey.nodes[manager.name].services is not None:
+            return survey, manager
+    if services := services_with_data(own):
+        raise MachineError(
+            "Docker was not restarted, because no manager of its swarm answers, and these services "
+            f"could move away from their data: {clean(', '.join(services))}",
+            host=node.name,
+            hint="run `provision status` to see why the managers do not answer, or add a manager "
+            "of this swarm to the cluster, then run the same command again",
+        )
+    return survey, None
+
+
+def _finish_others(operation: Operation, manager: Node, identity: str, wait: float) -> None:
+    """Finish the restarts for which nodes are still paused. Their tasks would start on this one."""
+
+    def awaited() -> list[Member]:
+        return [e for e in hold.awaited(members(operation.view, manager)) if e.id != identity]
+
+    for other in interrupted(operation.view) if awaited() else ():
+        _finish(operation, other, wait)
+    if entries := awaited():
+        name = hold.names_of(entries)
+        raise MachineError(
+            f"the restart of {name} was interrupted, and other nodes are paused until it is back",
+            hint=f"start {name} and run the same command again; if it is lost, run `provision "
+            "node activate` for each paused node, which starts its tasks without their data",
+        )
+
+
+def _refuse_downtime(node: Node, plan: Sequence[Fate], survey: Survey) -> None:
+    """Refuse to stop tasks for which the other active nodes have no room."""
+    available = survey.manager.available if survey.manager else frozenset()
+    stuck = [str(Slot.of(fate.task)) for fate in plan if not fate.has_room]
+    if stuck and available - {survey.nodes[node.name].host_name}:
+        raise MachineError(
+            f"no other node can run these tasks: {', '.join(stuck)}",
+            host=node.name,
+            hint="add --force to let them stop until the node is back",
+        )
+
+
+def _record(
+    operation: Operation, survey: Survey, node: Node, manager: Node | None, plan: Sequence[Fate]
+) -> None:
+    """Say what the restart affects, and record on the node what has to come back."""
+    own = survey.nodes[node.name]
+    for effect in of_restart(survey, [node.name]):
+        operation.progress(str(effect))
+    encryption = ((own.swarm.get("Cluster") or {}).get("Spec") or {}).get("EncryptionConfig")
+    if (encryption or {}).get("AutoLockManagers"):  # After the restart, nobody may know the key.
+        autolock.save_key(operation)
+    staying = [f for f in plan if f.verb == "restart" and (f.rivals or "Job" not in f.task.mode)]
+    returning = [
+        Returning(
+            fate.task.service,
+            fate.task.service_id,
+            fate.task.slot,
+            must_run=fate.task.is_running and "Job" not in fate.task.mode,
+            is_held=bool(fate.rivals),
+        )
+        for fate in staying
+    ]
+    swarm = {
+        "node": own.swarm["NodeID"] if manager else "",
+        "tasks": [asdict(task) for task in returning],
+    }
+    on_node(operation.view, node, "begin", swarm, [fate.task.id for fate in staying])
+
+
+def _take_out(
+    operation: Operation,
+    survey: Survey,
+    node: Node,
+    manager: Node,
+    plan: Sequence[Fate],
+    label: str,
+    wait: float,
+    *,
+    force: bool,
+) -> None:
+    """Move the tasks that can move, and shut down the others.
+
+    Even those that stay need the drain: a task that exits with 0 when its Engine stops counts as
+    complete, and is not replaced if its restart condition is ``on-failure``.
+    """
+    identity = str(survey.nodes[node.name].swarm["NodeID"])
+    entry = next(entry for entry in members(operation.view, manager) if entry.id == identity)
+    labels = {RESTART_LABEL: entry.labels.get(RESTART_LABEL, entry.availability)}
+    labels |= {label: "true"} if label else {}
+    moving = [f.task for f in plan if f.verb == "move" and f.task.is_running]
+    moving = [task for task in moving if task.mode == "Replicated"]
+
+    def wait_for(slots: Sequence[Slot], *, until_empty: bool) -> None:
+        if reasons := wait_for_moves(
+            operation, manager, node, identity, slots, wait, until_empty=until_empty
+        ):
+            message = f"not all its tasks run on other nodes: {'; '.join(reasons)}"
+            if not force:
+                raise MachineError(message, host=node.name, hint="add --force to let them stop")
+            operation.progress(f"{node.name}: {message}; continuing anyway")
+
+    if rivals := {rival for fate in plan for rival in fate.rivals}:
+        hold.change(operation, manager, identity, availability="pause", labels=labels)
+        # One replica of each service goes first, so that the service stays up.
+        first = {task.service: task for task in moving}.values()
+        for group in (list(first), [task for task in moving if task not in first]):
+            ids = {task.id for task in group}
+            if names := [c.name for c in survey.nodes[node.name].containers if c.task in ids]:
+                # If a container does not stop, the wait reports its task.
+                operation.view.run(node, "docker", "stop", "--", *names)
+                wait_for([Slot.of(task) for task in group], until_empty=False)
+        moving = []
+        hold.pause(operation, manager, identity, rivals)
+    hold.change(operation, manager, identity, availability="drain", labels=labels)
+    operation.progress(f"{node.name}: drained")
+    wait_for([Slot.of(task) for task in moving], until_empty=True)
+
+
+@contextmanager
+def _explain_state(operation: Operation, node: Node) -> Iterator[None]:
+    """Add to errors and interruptions which nodes stay drained or paused."""
+    try:
+        with convert_no_answer():
+            yield
+    except KeyboardInterrupt:
+        operation.progress(
+            f"{node.name}: it may stay drained, and other nodes paused, until you run the same "
+            "command again"
+        )
+        raise
+    except ProvisionError as error:
+        if state := _unfinished_state(operation, node):
+            retry = f"{state} until you run the same command again"
+            error.hint = "; ".join(filter(None, (error.hint, retry)))
+        raise
+
+
+def _unfinished_state(operation: Operation, node: Node) -> str:
+    """Return which nodes a failed restart has left drained or paused, or ""."""
+    with suppress(NoAnswer):
+        if not on_node(operation.view, node, "read"):
+            return ""
+    try:
+        entries = members(operation.view, answering_manager(operation.view))
+    except NoAnswer:
+        return f"{node.name} may stay drained, and other nodes paused,"
+    entries = [e for e in entries if RESTART_LABEL in e.labels or HOLD_LABEL in e.labels]
+    states = [
+        f"{word}: {hold.names_of(group)}"
+        for availability, word in (("drain", "drained"), ("pause", "paused"))
+        if (group := [entry for entry in entries if entry.availability == availability])
+    ]
+    return f"nodes stay out of service ({'; '.join(states)})" if states else ""

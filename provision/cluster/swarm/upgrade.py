@@ -1,7 +1,7 @@
 """`provision swarm upgrade`: upgrade the packages of the Docker Engine, one node after another.
 
-Each node is drained, upgraded, checked and activated before the next one. Workers come first, then
-managers, and the leader last, so that there is only one election.
+Each node is upgraded and checked before the next one. Workers come first, then managers, and the
+leader last, so that there is only one election.
 
 A node has a label in the swarm during its upgrade. After an interruption, the next run continues
 with this node, even from another machine. Nodes that somebody else has drained have no such label.
@@ -14,11 +14,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from provision.access.swarm import answering_manager, members
+from provision.access.swarm import answering_manager, member, members
 from provision.access.view import NoAnswer, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
-from provision.cluster.swarm import backup
-from provision.cluster.swarm.restart import member_of_node, out_of_service
+from provision.cluster.swarm import backup, hold
+from provision.cluster.swarm.comeback import interrupted
+from provision.cluster.swarm.restart import out_of_service, restart_engines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
 from provision.verify.checks import swarm
@@ -58,7 +59,7 @@ def plan(operation: SwarmOperation) -> list[Step]:
         MachineError: the packages of a node cannot be read.
     """
     entries = {
-        member.name: member for member in members(operation.view, answering_manager(operation.view))
+        entry.name: entry for entry in members(operation.view, answering_manager(operation.view))
     }
     if missing_nodes := [node.name for node in operation.view.nodes if node.name not in entries]:
         raise UsageError(
@@ -107,20 +108,47 @@ def upgrade(
             _upgrade_node(operation, step, keep_backup=keep_backup and is_manager, force=force)
             keep_backup = keep_backup and not is_manager
     swarm_members = members(operation.view, answering_manager(operation.view))
-    return {member.name: member.engine for member in swarm_members}
+    return {entry.name: entry.engine for entry in swarm_members}
+
+
+def upgrade_machines(operation: Operation, names: Sequence[str]) -> None:
+    """Upgrade the Engines of some machines, which need not be in a swarm. Raises MachineError."""
+    unfinished = interrupted(operation.view, names)
+
+    def will_restart(node: Node) -> bool:
+        if node in unfinished or operation.view.run(node, "sh", "-c", _RUNS_INSTALLED).rc:
+            return True
+        try:
+            return bool(package_changes(operation, node))
+        except MachineError:  # The playbook repairs or reports the cause.
+            return True
+
+    restarting = [name for name in names if will_restart(operation.cluster.node(name))]
+    if current := [name for name in names if name not in restarting]:
+        operation.play("docker_upgrade", limit=current)
+    restart_engines(operation, restarting, "docker_upgrade")
+
+
+_RUNS_INSTALLED = (
+    """dockerd --version | grep -qF "version $(docker version -f '{{.Server.Version}}'),\""""
+)
 
 
 def _upgrade_node(operation: SwarmOperation, step: Step, *, keep_backup: bool, force: bool) -> None:
     node = step.node
     _require_quorum_without(operation, node)
     operation.progress(f"{node.name}: {format_changes(step.changes)}")
-    with out_of_service(operation, node, label=UPGRADE_LABEL, force=force) as previous:
+    with out_of_service(operation, node, label=UPGRADE_LABEL, force=force):
         if keep_backup:
             _save_backup(operation, node)
         operation.play("docker_upgrade", limit=[node.name])
+    manager = answering_manager(operation.view)
+    identity = member(operation.view, manager, node.name).id
+    args = {"availability": node.availability, "labels_to_remove": [UPGRADE_LABEL]}
+    hold.change(operation, manager, identity, **args)
     operation.settle()
-    version = member_of_node(operation, node).engine
-    operation.progress(f"{node.name}: {previous.engine} -> {version}, {node.availability}")
+    version = member(operation.view, manager, node.name).engine
+    operation.progress(f"{node.name}: {step.engine} -> {version}, {node.availability}")
 
 
 def _require_quorum_without(operation: SwarmOperation, node: Node) -> None:
@@ -152,7 +180,7 @@ def _explain_errors(step: Step, next_steps: Sequence[Step]) -> Iterator[None]:
     """Add to errors where the upgrade stopped and how to continue it."""
     name = step.node.name
     next_nodes = ", ".join(next_step.node.name for next_step in next_steps)
-    retry_hint = f"run `provision swarm upgrade` to continue with {name}, which may be drained"
+    retry_hint = f"run `provision swarm upgrade` to continue with {name}"
     if next_nodes:
         retry_hint += f"; not upgraded yet: {next_nodes}"
     try:

@@ -17,6 +17,12 @@ from provision.verify.checks.base import Check, check
 LABEL = "provision.probe"
 """The label of the services and configs that checks create in a swarm."""
 
+RESTART_LABEL = "provision.restart"
+"""Marks a node while its Engine restarts. The value is the availability that it had before."""
+
+HOLD_LABEL = "provision.paused-for"
+"""Marks a node that is paused while another one restarts. The value is the other node's ID."""
+
 LEFTOVER_AGE = 300.0
 """Seconds after which such an object counts as a leftover of an interrupted check."""
 
@@ -130,7 +136,10 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
     availability = row["Spec"].get("Availability")
     if availability != node.availability:
         problem = f"has the availability '{availability}' instead of '{node.availability}'"
-        yield Finding(node.name, problem, hint=_AVAILABILITY_HINT)
+        if {RESTART_LABEL, HOLD_LABEL} & set(row["Spec"].get("Labels") or ()):
+            yield Finding(node.name, problem, "a restart of Docker is unfinished", _RESTART_HINT)
+        else:
+            yield Finding(node.name, problem, hint=_AVAILABILITY_HINT)
     role = row["Spec"]["Role"]
     if role != node.swarm:
         yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT)
@@ -142,6 +151,7 @@ _TWO_SWARMS_HINT = (
     "run `provision recover manager NODE` for the managers that `provision recover swarm` replaced "
     "if this persists, because there are two swarms with the same ID"
 )
+_RESTART_HINT = "run the interrupted command again, or `provision bootstrap swarm`"
 _AVAILABILITY_HINT = "run `provision node drain`, `pause` or `activate` to declare its availability"
 
 

@@ -11,7 +11,7 @@ from provision.cluster.consul import rotate
 from provision.cluster.consul.upgrade import _version_error
 from provision.cluster.drills.writers import KvWriter
 from provision.cluster.swarm import credentials
-from provision.cluster.swarm.placement import _pending_moves
+from provision.cluster.swarm.placement import pending_moves
 from provision.verify.checks.base import (
     ClusterView,
     HttpRequest,
@@ -42,9 +42,9 @@ def view(*responses: HttpResponse) -> ClusterView:
 
 
 def test_no_answer_does_not_count_as_drained() -> None:
-    (reason,) = _pending_moves(view(NO_LEADER), NODE, "id", {})
+    (reason,), _ = pending_moves(view(NO_LEADER), NODE, "id", [], True)
     assert "has no swarm leader" in reason
-    assert _pending_moves(view(response([])), NODE, "id", {}) == []
+    assert pending_moves(view(response([])), NODE, "id", [], True) == ([], False)
 
 
 def test_a_ca_rotation_survives_a_leader_election(monkeypatch: pytest.MonkeyPatch) -> None:

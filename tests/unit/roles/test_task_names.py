@@ -5,11 +5,10 @@ from __future__ import annotations
 import pytest
 
 from provision.cluster.bootstrap import ELECTION_TASK
-from provision.cluster.swarm.restart import CONFIG_CHECK_TASK, RESTART_HANDLER
 from provision.resources import resource
 
 
-@pytest.mark.parametrize("task", [ELECTION_TASK, CONFIG_CHECK_TASK, RESTART_HANDLER])
+@pytest.mark.parametrize("task", [ELECTION_TASK])
 def test_a_task_that_a_command_recognizes_exists_once(task: str) -> None:
     role, _, name = task.partition(" : ")
     files = resource("playbooks", "roles", role).rglob("*.yml")

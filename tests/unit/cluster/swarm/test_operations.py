@@ -23,7 +23,6 @@ from provision.cluster.swarm.autolock import (
     save_key,
 )
 from provision.cluster.swarm.credentials import mask
-from provision.cluster.swarm.placement import _pending_moves, _services
 from provision.cluster.swarm.upgrade import PackageChange, Step, _explain_errors
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.driver import Endpoint
@@ -112,43 +111,6 @@ def test_members_are_found_by_their_unique_name() -> None:
         member(nodes, NODES[0], "n3")
     with pytest.raises(UsageError, match="n9 is not in the swarm"):
         member(nodes, NODES[0], "n9")
-
-
-def test_a_drain_waits_until_replicas_run_on_other_nodes() -> None:
-    replicated = {"Name": "web", "Mode": {"Replicated": {"Replicas": 2}}}
-    services = {
-        "/services": [
-            {"ID": "web", "Spec": replicated},
-            {"ID": "agent", "Spec": {"Name": "agent", "Mode": {"Global": {}}}},
-        ]
-    }
-    before = [
-        task("1", "web", "c", "running"),
-        task("2", "agent", "c", "running"),
-        task("3", "web", "c", "failed"),
-        task("6", "removed", "c", "running"),
-    ]
-    moving_services = _services(view(n1={"/tasks": before, **services}), NODES[0], "c")
-    assert moving_services == {"web": 2, "agent": 0}
-    node_tasks_path = "/tasks?filters=%7B%22node%22"
-    after = [
-        task("1", "web", "c", "shutdown"),
-        task("4", "web", "a", "running"),
-        task("5", "web", "", "pending", "no suitable node"),
-    ]
-    view_while_moving = view(n1={node_tasks_path: [before[0]], "/tasks": after, **services})
-    assert _pending_moves(view_while_moving, NODES[0], "c", moving_services) == [
-        "1 task still on the node",
-        "1 of 2 replicas of web run elsewhere (no suitable node)",
-    ]
-    view_after_move = view(
-        n1={
-            node_tasks_path: [],
-            "/tasks": [*after[:2], task("5", "web", "b", "running")],
-            **services,
-        }
-    )
-    assert _pending_moves(view_after_move, NODES[0], "c", moving_services) == []
 
 
 def test_a_masked_token_shows_only_its_beginning_and_end() -> None:

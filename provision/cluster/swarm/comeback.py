@@ -1,0 +1,235 @@
+"""Finish the restart of a Docker Engine: bring back its node, its containers and its tasks.
+
+The node's record and the labels in the swarm contain everything that is needed, so any later
+command can finish a restart that was interrupted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from provision.access.swarm import Member, members, swarm_of, tasks
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.swarm import hold
+from provision.cluster.swarm.autolock import unlock
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, latest_error
+from provision.errors import MachineError, ProvisionError
+from provision.terminal import clean
+from provision.verify.checks.swarm import RESTART_LABEL
+from provision.waiting import attempts
+
+HAND_OVER_SECONDS = 10.0
+"""Seconds for which one request lets a node watch for the containers of its new tasks."""
+
+
+@dataclass(frozen=True, slots=True)
+class Returning:
+    """A task that comes back on its node.
+
+    Parameters:
+        number: its slot; 0 in a global service.
+        must_run: whether it ran before, and is no job.
+        is_held: whether other nodes are paused for it.
+    """
+
+    service: str
+    service_id: str
+    number: int
+    must_run: bool
+    is_held: bool
+
+    @property
+    def slot(self) -> Slot:
+        return Slot(self.service, self.service_id, self.number)
+
+
+def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
+    """Call a function of ``provision.agent.restart`` on a node. Raises NoAnswer."""
+    return view.probe(node, "restart", step, arguments, action="prepare or finish its restart")
+
+
+def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:
+    """Return the nodes that answer and have an unfinished restart. The default is to ask all."""
+    unfinished = set()
+
+    def ask(node: Node) -> Iterable[Finding]:
+        if on_node(view, node, "read"):
+            unfinished.add(node)
+        return ()
+
+    view.for_each([node for node in view.nodes if not names or node.name in names], ask)
+    return [node for node in view.nodes if node in unfinished]
+
+
+def bring_back(
+    operation: Operation, node: Node, *, wait: float = DRAIN_TIMEOUT, rejoin: float = SETTLE_TIMEOUT
+) -> None:
+    """Undo everything that a node's restart has changed. Without a record, do nothing.
+
+    Parameters:
+        wait: seconds to wait until the tasks run again.
+        rejoin: seconds to wait until the node is back in its swarm.
+
+    Raises:
+        MachineError: the node, a container or a task with local data does not come back.
+        NoAnswer: the node does not answer.
+    """
+    view = operation.view
+    if not (record := on_node(view, node, "read")):
+        return
+    try:
+        identity = str(record["swarm"]["node"])
+        returning = [Returning(**task) for task in record["swarm"]["tasks"]]
+    except (LookupError, TypeError) as error:
+        raise MachineError(
+            f"the record of its restart cannot be read: {error!r}",
+            host=node.name,
+            hint="remove /var/lib/provision/docker-restart.json on the node",
+        ) from None
+    manager = _wait_until_ready(operation, node, identity, rejoin)
+    availability = ""
+    if manager is not None:
+        entry = next(entry for entry in members(view, manager) if entry.id == identity)
+        availability = entry.labels.get(RESTART_LABEL, "")
+        # A paused node must be active for a moment to get its tasks back.
+        if availability in ("active", "pause"):
+            hold.change(operation, manager, identity, availability="active")
+        elif entry.availability != "active":  # Somebody has chosen this since.
+            returning = []
+        if record.get("volumes"):  # This must begin before the new containers start.
+            _hand_over(view, node, manager, identity)
+    failures = on_node(view, node, "start_containers")
+    if manager is not None:
+        _wait_for_tasks(operation, node, manager, identity, returning, wait)
+        if availability:
+            args = {"availability": availability, "labels_to_remove": [RESTART_LABEL]}
+            hold.change(operation, manager, identity, **args)
+        hold.release(operation, manager, identity)
+    for volume in on_node(view, node, "end"):
+        line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"
+        operation.progress(clean(f"{node.name}: warning: {line} {volume['kept']}"))
+    if failures:
+        raise MachineError(
+            "Docker has restarted, but some containers do not start again:"
+            + "".join(f"\n  {clean(str(line))}" for line in failures),
+            host=node.name,
+            hint="start them with `docker start` on the node, and run the same command again",
+        )
+
+
+def _wait_until_ready(
+    operation: Operation, node: Node, identity: str, seconds: float
+) -> Node | None:
+    """Wait until a node is back, and return a manager. Return None if no swarm is involved."""
+    for _ in attempts(seconds):
+        try:
+            swarm = swarm_of(operation.view, node)
+            state = swarm.get("LocalNodeState")
+            if state == "locked" and not identity:
+                with suppress(ProvisionError):  # The swarm had no quorum before, either.
+                    unlock(operation)
+            if not identity or state == "inactive" or swarm.get("NodeID") not in ("", identity):
+                return None
+            if state == "locked":
+                unlock(operation)
+            problem = f"its state in the swarm is '{state}'"
+            if state == "active":
+                problem = "no manager with a quorum answers"
+                if manager := hold.manager_of(operation.view, identity, node):
+                    problem = _rejoin_problem(members(operation.view, manager), identity, swarm)
+                    if not problem:
+                        return manager
+        except NoAnswer as error:
+            problem = f"it {error.finding.problem}: {error.finding.reason}"
+    raise MachineError(
+        f"the Docker Engine is not back after {seconds:g} s: {problem}",
+        host=node.name,
+        hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
+    )
+
+
+def _rejoin_problem(entries: Sequence[Member], identity: str, swarm: Mapping[str, Any]) -> str:
+    """Return why a node has not rejoined the swarm yet, or "" if it has."""
+    for entry in entries:
+        # After an election, the next restart must not begin before all nodes have reported.
+        if entry.state == "unknown" or (entry.id == identity and entry.state != "ready"):
+            return f"the state of {clean(entry.name)} in the swarm is '{entry.state}'"
+        is_cut_off = entry.reachability != "reachable" or swarm.get("Error")
+        if entry.id == identity and entry.manager and is_cut_off:
+            return "the other managers cannot reach the node"
+    return ""
+
+
+def _hand_over(view: ClusterView, node: Node, manager: Node, identity: str) -> set[str]:
+    """Give anonymous volumes to the node's new tasks, and return the slots that still wait."""
+    on_its_node = tasks(view, manager, node=identity)
+    retired = [task["ID"] for task in on_its_node if task["DesiredState"] == "shutdown"]
+    return set(on_node(view, node, "hand_over", HAND_OVER_SECONDS, retired))
+
+
+def _wait_for_tasks(
+    operation: Operation,
+    node: Node,
+    manager: Node,
+    identity: str,
+    returning: Sequence[Returning],
+    seconds: float,
+) -> None:
+    """Wait until tasks run on their node again.
+
+    A task that fails to start is replaced on any active node, so the others stay paused until then.
+    """
+    if not returning:
+        return
+    names = ", ".join(str(task.slot) for task in returning)
+    operation.progress(f"{node.name}: waiting for {names} to run here again")
+    view, waiting = operation.view, dict.fromkeys(returning, "no manager answers")
+    for _ in attempts(seconds):
+        with suppress(NoAnswer):
+            without_volume = _hand_over(view, node, manager, identity)
+            services = {row["ID"] for row in view.engine(manager, "list services").get("/services")}
+            all_tasks = tasks(view, manager)
+            for task in list(waiting):
+                current = task.slot.current(all_tasks, identity)
+                if task.service_id not in services:
+                    del waiting[task]
+                elif loss := _loss(task, current, identity):
+                    operation.progress(f"{node.name}: warning: {task.slot} {loss}")
+                    del waiting[task]
+                elif f"{task.service}.{task.number or identity}" in without_volume:
+                    waiting[task] = "it has not got its anonymous volume"
+                elif _is_back(task, current):
+                    del waiting[task]
+                else:
+                    waiting[task] = latest_error(task.slot.history(all_tasks, identity))
+        if not waiting:
+            return
+    lines = [f"{task.slot}{f' ({why})' if why else ''}" for task, why in waiting.items()]
+    message = f"these tasks do not run again after {seconds:g} s: {', '.join(lines)}"
+    if any(task.is_held for task in waiting):
+        raise MachineError(
+            message,
+            host=node.name,
+            hint="run `provision docker service ps SERVICE` to see why, and repair the service or "
+            "scale it to 0",
+        )
+    operation.progress(f"{node.name}: warning: {message}")
+
+
+def _loss(task: Returning, current: Mapping[str, Any] | None, identity: str) -> str:
+    """Return why a task will never come back on its node, or ""."""
+    if current is None:  # Only global services get their new task later.
+        return "was not replaced by Swarm" if task.number else ""
+    if current.get("NodeID", "") in ("", identity):
+        return ""
+    return "has moved to another node" + (", without its data" if task.is_held else "")
+
+
+def _is_back(task: Returning, current: Mapping[str, Any] | None) -> bool:
+    if current is None or not current.get("NodeID"):
+        return False
+    return not task.must_run or current["Status"]["State"] == "running"

@@ -1,0 +1,92 @@
+"""Keep tasks from leaving a node while it restarts, by pausing the nodes that could take them.
+
+Swarm has no other way to send a task to a node. A temporary constraint would overwrite the
+specification that `docker service rollback` returns to, and resume an update that has failed.
+
+Each change of an availability sets a label in the same request, so that it can always be undone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from provision.access.swarm import Member, members, swarm_of
+from provision.access.view import ClusterView, NoAnswer, Node
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.errors import MachineError
+from provision.terminal import clean
+from provision.verify.checks.swarm import HOLD_LABEL
+from provision.waiting import attempts
+
+_TEMPORARY_ERRORS = ("leader", "deadline", "rpc error", "raft", "no answer")
+
+
+def manager_of(view: ClusterView, identity: str, last: Node) -> Node | None:
+    """Return a manager with a quorum whose swarm contains a node, or None.
+
+    The machines of a cluster may be in several swarms, or have other roles than declared.
+
+    Parameters:
+        identity: the node's ID in the swarm.
+        last: the node to ask last.
+    """
+    for node in sorted(view.nodes, key=lambda n: (n.name == last.name, n.swarm != "manager")):
+        try:
+            swarm = swarm_of(view, node)
+            has_quorum = swarm.get("ControlAvailable") and not swarm.get("Error")
+            if has_quorum and any(entry.id == identity for entry in members(view, node)):
+                return node
+        except NoAnswer:
+            continue
+    return None
+
+
+def change(operation: Operation, manager: Node, identity: str, **args: object) -> None:
+    """Change a node's entry in the swarm with the module docker_node, even during an election."""
+    for elapsed in attempts(SETTLE_TIMEOUT):
+        try:
+            operation.module(manager, "docker_node", {"hostname": identity, **args})
+            return
+        except MachineError as error:
+            is_temporary = any(text in error.message for text in _TEMPORARY_ERRORS)
+            if not is_temporary or elapsed >= SETTLE_TIMEOUT:
+                raise
+
+
+def pause(operation: Operation, manager: Node, identity: str, rivals: Collection[str]) -> None:
+    """Pause the active ones among some nodes. Their tasks keep running.
+
+    Parameters:
+        identity: the ID of the node for which they pause.
+        rivals: the IDs of the nodes to pause.
+    """
+    entries = [entry for entry in members(operation.view, manager) if entry.id in rivals]
+    entries = [entry for entry in entries if entry.availability == "active"]
+    for entry in entries:
+        change(operation, manager, entry.id, availability="pause", labels={HOLD_LABEL: identity})
+    if entries:
+        operation.progress(f"{names_of(entries)}: paused, so that tasks wait for their data")
+
+
+def release(operation: Operation, manager: Node, identity: str) -> None:
+    """Activate the nodes that were paused for the node with this ID."""
+    entries = members(operation.view, manager)
+    entries = [entry for entry in entries if entry.labels.get(HOLD_LABEL) == identity]
+    for entry in entries:
+        availability = "active" if entry.availability == "pause" else entry.availability
+        change(
+            operation, manager, entry.id, availability=availability, labels_to_remove=[HOLD_LABEL]
+        )
+    if entries:
+        operation.progress(f"{names_of(entries)}: no longer paused")
+
+
+def awaited(entries: Sequence[Member]) -> list[Member]:
+    """Return the nodes for which others are paused."""
+    identities = {e.labels.get(HOLD_LABEL) for e in entries if e.availability == "pause"}
+    return [entry for entry in entries if entry.id in identities]
+
+
+def names_of(entries: Sequence[Member]) -> str:
+    """Return the names of nodes as one line."""
+    return clean(", ".join(sorted(entry.name for entry in entries)))
