@@ -16,6 +16,7 @@ from provision.access.view import Node
 from provision.cluster.consul.access import ssh
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
+from provision.terminal import clean
 
 DIRECTORY = "swarm"
 """The swarm's directory in Docker's data directory."""
@@ -129,7 +130,7 @@ def copy_from(
             operation.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
         else:
             _run_with_stopped_engine(operation, node, _SAVE_SCRIPT, root)
-        _ssh(operation, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
+        stream(operation, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
     finally:
         operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
@@ -146,7 +147,7 @@ def copy_to(operation: Operation, node: Node, archive: bytes) -> None:
     root = data_root(operation, node)
     operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
-        _ssh(operation, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
+        stream(operation, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
         address_files = " ".join(f"{_COPY_FOLDER}/{DIRECTORY}/{name}" for name in ADDRESSES)
         operation.run(node, f"rm -f {address_files}; chown -R root:root {_COPY_FOLDER}")
         _run_with_stopped_engine(operation, node, _RESTORE_SCRIPT, root)
@@ -168,24 +169,33 @@ def _run_with_stopped_engine(operation: Operation, node: Node, script: str, root
         ) from error
 
 
-def _ssh(
+def stream(
     operation: Operation,
     node: Node,
     command: str,
     *,
     stdout: IO[bytes] | None = None,
-    stdin: bytes | None = None,
-) -> None:
-    """Run a command as root with OpenSSH, which supports input and output of any size."""
+    stdin: bytes | IO[bytes] | None = None,
+) -> str:
+    """Run a program as root with OpenSSH, which supports input and output of any size.
+
+    Returns:
+        Its output, unless that goes to ``stdout``.
+
+    Raises:
+        MachineError: the program failed, or the node does not answer.
+    """
     user = operation.cluster.endpoints[node.name].user
     process = subprocess.run(
         [*ssh(operation.cluster), node.name, command if user == "root" else f"sudo -n {command}"],
-        input=stdin,
-        stdin=None if stdin is not None else subprocess.DEVNULL,
+        input=stdin if isinstance(stdin, bytes) else None,
+        stdin=None if isinstance(stdin, bytes) else stdin or subprocess.DEVNULL,
         stdout=stdout if stdout is not None else subprocess.PIPE,
         stderr=subprocess.PIPE,
         check=False,
     )
+    output = (process.stdout or b"").decode(errors="replace")
     if process.returncode:
-        message = process.stderr.decode(errors="replace").strip()
-        raise MachineError(message or f"exit code {process.returncode}", host=node.name)
+        message = (process.stderr.decode(errors="replace") + output).strip()[:2000]
+        raise MachineError(clean(message) or f"exit code {process.returncode}", host=node.name)
+    return output

@@ -1,0 +1,175 @@
+"""Keep services with local data on their nodes while these nodes leave the swarm and join again.
+
+A node that joins again has a new ID, and the swarm would start its tasks elsewhere, on empty
+volumes. Temporary placement constraints prevent that. They restart no task, because swarmkit keeps
+the tasks that meet new constraints (``IsTaskDirty`` in manager/orchestrator/task.go). A label of
+the service records them, so that any later command can remove them.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from provision.access.swarm import answering_manager, members, tasks
+from provision.access.view import NoAnswer, Node
+from provision.agent.engine_api import segment
+from provision.cluster.operation import Operation
+from provision.terminal import clean
+from provision.waiting import attempts
+
+LABEL = "provision.pinned"
+
+START_TIMEOUT = 120.0
+"""Seconds to wait until the tasks of pinned services run."""
+
+_UPDATE_TIMEOUT = 60.0
+"""Seconds to repeat an update. The swarm refuses it if the service has changed in the meantime."""
+
+
+def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, int]]) -> None:
+    """Let services start tasks only on certain nodes, until ``release``.
+
+    A service that is already pinned stays as it is.
+
+    Parameters:
+        homes: maps a service's name to its number of tasks per host name.
+
+    Raises:
+        NoAnswer: the manager does not accept the change.
+    """
+    if not homes:
+        return
+    operation.cluster.store.write_file(_marker(operation), "")
+    view = operation.view
+    hosts = {node.name for node in view.nodes} | {entry.name for entry in members(view, manager)}
+    for service, counts in homes.items():
+        _update(operation, manager, service, counts, hosts)
+
+
+def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
+    """Remove the constraints of ``pin`` from the services whose tasks run again.
+
+    The other services keep them, with a warning, because their next task could start anywhere.
+
+    Raises:
+        NoAnswer: no manager accepts the change.
+    """
+    if not _marker(operation).exists():
+        return
+    manager = answering_manager(operation.view)
+    engine = operation.view.engine(manager, "list the swarm's services")
+    specs = [row["Spec"] for row in engine.get("/services")]
+    waiting = {spec["Name"]: spec for spec in specs if LABEL in (spec.get("Labels") or {})}
+    if waiting:
+        operation.progress(clean(f"waiting until these services run: {', '.join(waiting)}"))
+    for _ in attempts(wait, 1):
+        for name, spec in list(waiting.items()):
+            homes = Counter(_record(spec)["homes"])
+            running = _running(operation, manager, name)
+            replicas = (spec["Mode"].get("Replicated") or {}).get("Replicas", 0)
+            if running.total() >= min(replicas, homes.total()):
+                _update(operation, manager, name, None, set())
+                operation.progress(_arrival(name, homes, running))
+                del waiting[name]
+        if not waiting:
+            _marker(operation).unlink()
+            return
+    for name, spec in waiting.items():
+        nodes = ", ".join(_record(spec)["homes"])
+        operation.progress(
+            clean(
+                f"warning: service {name} does not run yet, and stays pinned to its data on "
+                f"{nodes}; run `provision docker service ps --no-trunc {name}` to see why, and "
+                "`provision bootstrap swarm` to unpin it once it runs"
+            )
+        )
+
+
+def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -> dict[str, Any]:
+    """Return a service's spec that excludes all other hosts."""
+    if LABEL in (spec.get("Labels") or {}):
+        return dict(spec)
+    placement = dict(spec["TaskTemplate"].get("Placement") or {})
+    constraints = placement.get("Constraints") or []
+    exclusions = [f"node.hostname!={host}" for host in sorted(hosts - set(homes)) if host]
+    added = [text for text in exclusions if text not in constraints]
+    record = {"homes": dict(homes), "added": added, "limit": placement.get("MaxReplicas", 0)}
+    placement["Constraints"] = [*constraints, *added]
+    if len(homes) > 1:  # The replica of an absent node must not join another replica's volume.
+        placement["MaxReplicas"] = max(homes.values())
+    labels = {**(spec.get("Labels") or {}), LABEL: json.dumps(record)}
+    return _with(spec, labels, placement)
+
+
+def unpinned(spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a service's spec without the changes of ``pinned``."""
+    if LABEL not in (spec.get("Labels") or {}):
+        return dict(spec)
+    record = _record(spec)
+    placement = dict(spec["TaskTemplate"].get("Placement") or {})
+    constraints = placement.get("Constraints") or []
+    placement["Constraints"] = [text for text in constraints if text not in record["added"]]
+    placement["MaxReplicas"] = record["limit"]
+    labels = {key: text for key, text in spec["Labels"].items() if key != LABEL}
+    return _with(spec, labels, placement)
+
+
+def _with(spec: Mapping[str, Any], labels: object, placement: Mapping[str, Any]) -> dict[str, Any]:
+    settings = {key: value for key, value in placement.items() if value}
+    template = {**spec["TaskTemplate"], "Placement": settings}
+    return {**spec, "Labels": labels, "TaskTemplate": template}
+
+
+def _record(spec: Mapping[str, Any]) -> dict[str, Any]:
+    record: dict[str, Any] = json.loads(spec["Labels"][LABEL])
+    return record
+
+
+def _marker(operation: Operation) -> Path:
+    """Return the file that exists while a service may be pinned."""
+    return operation.cluster.store.directory / "pinned"
+
+
+def _update(
+    operation: Operation, manager: Node, name: str, homes: Mapping[str, int] | None, hosts: set[str]
+) -> None:
+    """Pin a service, or unpin it if ``homes`` is None."""
+    engine = operation.view.engine(manager, f"update service {name}")
+    for elapsed in attempts(_UPDATE_TIMEOUT):
+        try:
+            row = engine.get(f"/services/{segment(name)}")
+            spec = unpinned(row["Spec"]) if homes is None else pinned(row["Spec"], homes, hosts)
+            # The second update keeps `docker service rollback` from pinning the service again.
+            for _ in range(0 if spec == row["Spec"] else 2 if homes is None else 1):
+                version = {"version": row["Version"]["Index"]}
+                engine.post(f"/services/{segment(row['ID'])}/update", spec, version)
+                row = engine.get(f"/services/{segment(name)}")
+        except NoAnswer:
+            if elapsed >= _UPDATE_TIMEOUT:
+                raise
+        else:
+            return
+
+
+def _running(operation: Operation, manager: Node, service: str) -> Counter[str]:
+    """Return how many tasks of a service run on each node that is ready."""
+    view = operation.view
+    names = {entry.id: entry.name for entry in members(view, manager) if entry.state == "ready"}
+    return Counter(
+        names[task["NodeID"]]
+        for task in tasks(view, manager, service=service)
+        if task.get("NodeID") in names
+        and task["DesiredState"] == task["Status"]["State"] == "running"
+    )
+
+
+def _arrival(service: str, homes: Counter[str], running: Counter[str]) -> str:
+    if running.total() >= homes.total() and (missed := homes - running):
+        text = f"warning: service {service} runs fewer tasks than before on {', '.join(missed)}"
+    else:
+        text = f"service {service} runs with its data on {', '.join(sorted(running)) or 'no node'}"
+    return clean(text)
