@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING
 
 import click
 
+from provision import whole_file
 from provision.cli.console import open_output
 from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import open_cluster
+from provision.cli.operation import consent, open_cluster
 from provision.cli.output import steps, table
+from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, Location, UsageError
 from provision.terminal import quantity
@@ -106,8 +108,12 @@ def import_(
     You can use an imported cluster, but only its owner can change its nodes and machines, unless
     you import it with --take-over. `provision down` only removes it from this machine.
 
+    After --take-over, the nodes refuse the previous home workspace.
+
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
+    from provision.cluster.cluster import Cluster
+    from provision.cluster.ownership import announce_home
     from provision.cluster.sharing.importing import import_cluster
 
     options = settings(ctx)
@@ -130,6 +136,14 @@ def import_(
     click.echo(
         f"imported cluster {cluster.name} with {quantity(len(cluster.endpoints), 'node')}, {owner}"
     )
+    if take_over:
+        with Cluster.open_for_change(cluster.store.root, cluster.name) as locked_cluster:
+            if unaware := ", ".join(announce_home(locked_cluster)):
+                click.echo(
+                    f"warning: {unaware} did not answer; the next command that changes the cluster "
+                    "records the new home there",
+                    err=True,
+                )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
     if imported.keyless:
@@ -144,6 +158,63 @@ def import_(
             ("provision status", "show the cluster's health"),
             (f"provision ssh {node}", "open a shell on a node"),
             (f'eval "$(provision env {node})"', "point `docker` at a node"),
+        ]
+    )
+
+
+@command.command("reclaim")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option(
+    "--driver-option",
+    "driver_options",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Option of the driver that created the machines. Repeatable.",
+)
+@extra_vars_option
+@click.argument("servers", nargs=-1, metavar="[SERVER]...")
+@common_options
+@click.pass_context
+def reclaim_(
+    ctx: click.Context,
+    /,
+    servers: tuple[str, ...],
+    yes: bool,
+    driver_options: tuple[str, ...],
+    extra_vars: tuple[str, ...],
+) -> None:
+    """Manage a cluster again whose state is lost.
+
+    Use this if you have no export. Name all existing servers as for `provision up`, or in
+    provision.yaml. Container nodes are found by their labels.
+
+    Services, volumes and Consul's keys stay. Consul and Docker get new certificates and restart on
+    one node at a time. Other workspaces, exports and grants lose their access. Settings that are
+    not in provision.yaml return to their defaults.
+    """
+    from provision.cli.shape_options import pairs
+    from provision.cluster.servers import read_servers
+    from provision.cluster.sharing.reclaim import reclaim
+
+    project = settings(ctx).project
+    with open_output(ctx) as output:
+        cluster = reclaim(
+            settings(ctx).workspace,
+            settings(ctx).cluster,
+            read_servers(servers or project.servers),
+            consent=consent(yes=yes),
+            progress=output.progress,
+            subscribers=[output],
+            driver_options={**project.driver_options, **pairs(driver_options, "--driver-option")},
+            project=project,
+            variables=parse_extra_vars(extra_vars),
+        )
+    nodes = quantity(len(cluster.nodes), "node")
+    click.echo(f"reclaimed cluster {cluster.name} with {nodes}, managed from here")
+    steps(
+        [
+            ("provision status", "show the cluster's health"),
+            ("provision cluster export FILE", "back up the new state"),
         ]
     )
 
@@ -321,20 +392,7 @@ def _write(file: str, text: str, *, force: bool) -> None:
     if file == "-":
         click.echo(text, nl=False)
         return
-    path = Path(file)
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        try:
-            with os.fdopen(descriptor, "w", encoding="ascii") as stream:
-                stream.write(text)
-                stream.flush()
-                os.fsync(stream.fileno())
-            if force:
-                temporary.replace(path)
-            else:
-                os.link(temporary, path)  # This fails if another process has created the file.
-        finally:
-            temporary.unlink(missing_ok=True)
+        whole_file.write(Path(file), text, durable=True, overwrite=force)
     except OSError as error:
         raise UsageError(f"cannot write {file}: {error.strerror}") from None

@@ -8,19 +8,26 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import confirm
-from provision.cli.output import progress
+from provision.cli.output import progress, steps
 from provision.terminal import quantity
 
 
 @click.command("down")
 @click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option(
+    "--forget", is_flag=True, help="Only remove the cluster's files here, and change no node."
+)
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /, yes: bool) -> None:
+def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     """Remove the cluster and everything created for it.
 
     This includes machines, volumes, networks, keys, and state. An imported cluster is only removed
     from this machine.
+
+    Existing servers stay, with their containers and volumes. The swarm, its services and secrets,
+    and Consul's data are deleted from them, unless they were there before provision came. After
+    --forget, they keep running, and `provision cluster reclaim` manages them again.
     """
     from provision.cluster.cluster import NoSuchCluster
     from provision.cluster.down import down
@@ -31,7 +38,12 @@ def command(ctx: click.Context, /, yes: bool) -> None:
     is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     try:
         removed_machines = down(
-            settings(ctx).workspace, name, accept=partial(confirm, yes=yes), progress=progress
+            settings(ctx).workspace,
+            name,
+            accept=None if yes else partial(confirm, yes=False),
+            progress=progress,
+            show=click.echo,
+            forget=forget,
         )
     except NoSuchCluster as error:  # For example, a killed `down` may have removed it already.
         click.echo(settings(ctx).with_cluster(error.render()), err=True)
@@ -40,5 +52,8 @@ def command(ctx: click.Context, /, yes: bool) -> None:
         select_cluster(None)
     if is_imported:
         click.echo(f"removed cluster {name} from this machine")
+    elif forget:
+        click.echo(f"forgot cluster {name}; its nodes are unchanged")
+        steps([(f"provision --cluster {name} cluster reclaim SERVER...", "manage it again")])
     else:
         click.echo(f"removed cluster {name} ({quantity(len(removed_machines), 'machine')})")

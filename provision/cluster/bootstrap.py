@@ -7,24 +7,27 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import consul_tls
+from provision.cluster import consul_tls, ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
+from provision.cluster.nodes import volume_copy
 from provision.cluster.operation import Operation
 from provision.cluster.phases import Phase, run_phases
 from provision.cluster.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.project_file import FILE, ProjectFile
+from provision.cluster.swarm import restart
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.cluster.without_consul import refuse_dependent_settings
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
-from provision.runner.events import Event, RunFinished, Subscriber, TaskStarted
+from provision.runner.events import Event, HostFinished, RunFinished, Subscriber
 from provision.terminal import quantity
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
@@ -42,9 +45,6 @@ PARTS: dict[str, Callable[[ClusterView], Sequence[Check]]] = {
 of the same name."""
 
 CONSUL_CONFIG = formation.CONSUL_CONFIG
-
-ELECTION_TASK = "consul : Wait until there is a leader"
-"""The first task of Consul's playbook that waits for an election."""
 
 
 @dataclass(slots=True)
@@ -108,7 +108,7 @@ def bootstrap(
     Parameters:
         output: shows the phases.
         check: do a dry run.
-        declared: new values of the shape's insecure_consul, autolock and drain_managers; None
+        declared: new values of the declaration's insecure_consul, autolock and drain_managers; None
             keeps the current value.
         project, variables: as for ``up``.
 
@@ -122,27 +122,40 @@ def bootstrap(
         _refuse_other_declaration(cluster)
         if "swarm" not in parts:
             cluster.require_consul()
-        elif not cluster.shape.has_consul:
+        elif not cluster.has_consul:
             parts = ("swarm",)
         context = BootstrapContext(cluster, sessions, output or CommandOutput(), check)
+        operation = Operation(
+            cluster, sessions, partial(context.output.progress, ""), [context.output]
+        )
         # With new values or autolock, the saved state changes after each playbook, so the parts
         # cannot run in parallel.
-        parallel = not changes and cluster.shape.autolock is None and not check
+        parallel = not changes and cluster.declaration.autolock is None and not check
+        cluster.require_machines()
+        ownership.require_owner(cluster, sessions, check=check)
         with _declare_with_rollback(context, changes):
             # The first phase finds out what exists, and that decides which parts follow.
             run_phases(phases(parts, parallel=parallel)[:1], context, dry_run=check)
-            if cluster.shape.has_consul and _note_first_bootstrap(context):
+            if cluster.has_consul and _note_first_bootstrap(context):
                 parts = ("consul", *parts)
             if "consul" not in parts:
                 context.consul_started.set()
+            if not check:
+                ownership.record_forming(cluster, sessions, list(dict.fromkeys(parts)))
+                volume_copy.put_back(operation)
+                if "swarm" in parts:
+                    # The playbook would activate nodes that an interrupted restart has paused.
+                    restart.resume(operation)
             run_phases(phases(parts, parallel=parallel)[1:], context, dry_run=check)
         if not check:
+            if "swarm" in parts:
+                volume_copy.conclude(operation)
             cluster.project.store_variables(cluster.store)
 
 
 def _refuse_other_declaration(cluster: Cluster) -> None:
     """Raise UsageError if provision.yaml excludes Consul, but `up` has not applied that yet."""
-    if cluster.project.shape.get("has_consul") is False and cluster.shape.has_consul:
+    if cluster.project.shape.get("has_consul") is False and cluster.has_consul:
         raise UsageError(
             f"{FILE} declares cluster '{cluster.name}' without Consul, but it has Consul",
             hint="run `provision up` to apply this setting, or remove `enabled: false`",
@@ -194,7 +207,9 @@ def form_consul(context: BootstrapContext, output: PhaseOutput) -> None:
     """Form the Consul cluster."""
 
     def note_election(event: Event) -> None:
-        if isinstance(event, TaskStarted) and event.path == ELECTION_TASK:
+        if isinstance(event, HostFinished) and "consul_started" in event.result.get(
+            "ansible_facts", ()
+        ):
             context.consul_started.set()
 
     try:
@@ -289,7 +304,7 @@ def _wait(context: BootstrapContext, output: PhaseOutput, part: str) -> None:
 
 def _save_unlock_key(context: BootstrapContext, *, failed: bool) -> None:
     """Save the unlock key of a swarm. Autolock may be on even if the playbook failed."""
-    autolock = context.cluster.shape.autolock
+    autolock = context.cluster.declaration.autolock
     if autolock is not None:
         with suppress(NoAnswer, ProvisionError) if failed else nullcontext():
             wait_for_managers(
@@ -299,18 +314,17 @@ def _save_unlock_key(context: BootstrapContext, *, failed: bool) -> None:
 
 @contextmanager
 def _declare_with_rollback(context: BootstrapContext, changes: Mapping[str, Any]) -> Iterator[None]:
-    """Declare new values of the shape, and restore the old ones if no node has applied them."""
+    """Declare new values, and restore the old ones if no node has applied them."""
     cluster = context.cluster
-    cluster.require_machines()
-    previous_shape = cluster.shape
-    cluster.shape = dataclasses.replace(previous_shape, **changes)
+    previous = cluster.declaration
+    cluster.declaration = dataclasses.replace(previous, **changes)
     cluster.save()
     consul_tls.ensure(cluster)
     try:
         yield
     finally:
-        if cluster.shape != previous_shape and (context.check or not _may_be_applied(context.runs)):
-            cluster.shape = previous_shape
+        if cluster.declaration != previous and (context.check or not _may_be_applied(context.runs)):
+            cluster.declaration = previous
             cluster.save()
             consul_tls.ensure(cluster)
 

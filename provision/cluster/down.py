@@ -2,55 +2,66 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
-from contextlib import suppress
-from functools import partial
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from provision.access.swarm import answering_manager, members, swarm_of
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.creation import on_each_machine
+from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.docker_context import remove_context
+from provision.cluster.former_servers import Departure
 from provision.cluster.machine_lookup import ClusterMachine
-from provision.cluster.operation import data_directory
+from provision.cluster.nodes import saved_volumes
 from provision.cluster.project_links import unlinked
-from provision.cluster.shape import Shape
+from provision.cluster.survey import owner
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.effects import of_removal
+from provision.cluster.survey.look import PARTS, look, split_by_state, with_disks
+from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, UsageError
 from provision.machines.composite import CompositeDriver
-from provision.machines.driver import Driver, Progress
+from provision.machines.driver import Driver, Machine, Progress
 from provision.machines.registry import driver_names, get_driver
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul_api
 
 
 def down(
     workspace: Path,
     name: str,
     *,
-    accept: Callable[[str], object] = lambda question: None,
+    accept: Callable[[str], object] | None = None,
     progress: Progress,
+    show: Callable[[Effect], object] = lambda effect: None,
+    forget: bool = False,
 ) -> list[str]:
     """Remove the cluster's machines, network and state, and return the names of the machines.
 
     Machines are found by label, so this also works if the state is lost or incomplete. For an
     imported cluster, only the files in this workspace are removed. Existing servers leave the swarm
-    and Consul, so that they can join another cluster.
+    and Consul that the cluster has formed, so that they can join another cluster.
 
     Parameters:
         accept: asks for confirmation, and raises an error if the user declines.
+        show: is told what is deleted and what stays, before the question. Without a question, only
+            clusters with existing servers are examined for this.
+        forget: remove only the files in this workspace, and change no node.
 
     Raises:
-        UsageError: the cluster does not exist, or belongs to another workspace.
+        UsageError: the cluster does not exist, or it or one of its servers belongs to another
+            workspace.
         MachineError: something could not be removed. Run the same command again.
     """
     store = ClusterStore(workspace, name)
     has_directory = store.directory.is_dir()
-    with unlinked(store), store.lock(imported=True):
+    ask = accept or (lambda question: None)
+    with unlinked(store), store.lock(imported=True), SessionPool() as sessions:
         if store.imported.exists():
-            accept(f"Forget the imported cluster '{name}'?")
-            _forget(store, progress)
+            ask(f"Forget the imported cluster '{name}'?")
+            _forget(store)
+            progress(
+                "", "the machines still exist, because they belong to the cluster's home workspace"
+            )
             return []
         state = store.read()
         cluster = (
@@ -58,17 +69,29 @@ def down(
             if state
             else _reconstruct_cluster(store, has_directory)
         )
-        spec = cluster.spec
-        names = [machine.name for machine in cluster.driver.machines(spec)]
+        machines = cluster.driver.machines(cluster.spec)
+        names = [machine.name for machine in machines]
         if not names and not has_directory:
             raise no_such_cluster(store)
-        adopted = {entry.name for entry in cluster.shape.named if entry.driver == "static"}
-        contents = "its machines and all their data" if set(names) - adopted else "all its data"
-        note = f" These servers stay: {', '.join(sorted(adopted))}." if adopted else ""
-        accept(f"Remove cluster '{name}', {contents}?{note}")
-        released = release(cluster, adopted) if adopted else set()
+        created = [machine for machine in machines if machine.driver != "static"]
+        if forget:
+            _refuse_orphans(cluster, sessions, created)
+            ask(f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are.")
+            _forget(store)
+            return []
+        servers = [machine.name for machine in machines if machine.driver == "static"]
+        is_shown = bool(servers) or accept is not None
+        survey = _look(cluster, sessions, machines, is_shown=is_shown)
+        departure = Departure.plan(cluster, sessions, survey, servers)
+        if is_shown:
+            for effect in (*_effects(survey, created, departure), *saved_volumes.of_removal(store)):
+                show(effect)
+        ask(_question(name, created, departure))
+        released = departure.carry_out(cluster, sessions, progress)
+        sessions.close()
         # A declared machine may have left volumes or files even if the machine does not exist.
-        declared_names = [] if state is None else [spec.name for spec in cluster.shape.specs(name)]
+        everyone = list(dict.fromkeys([*names, *(cluster.declaration.names if state else ())]))
+        spec = cluster.spec
 
         def destroy(machine: str) -> None:
             try:
@@ -82,84 +105,90 @@ def down(
                 progress(machine, "left the cluster; its software stays installed")
             elif machine in names:
                 progress(
-                    machine, "not part of the cluster any more" if machine in adopted else "removed"
+                    machine, "not part of the cluster any more" if machine in servers else "removed"
                 )
 
-        if failures := on_each_machine(list(dict.fromkeys([*names, *declared_names])), destroy):
+        if failures := on_each_machine(everyone, destroy):
             errors = "; ".join(f"{machine}: {error}" for machine, error in failures.items())
             raise MachineError(
-                f"some machines could not be removed: {errors}", hint="run `provision down` again"
+                f"some machines could not be removed: {errors}", hint="run the same command again"
             )
         cluster.driver.cleanup(spec)
-        for machine in dict.fromkeys([*names, *declared_names]):
+        for machine in everyone:
             remove_context(ClusterMachine(cluster, machine))
         store.remove()
     return names
 
 
-def release(cluster: Cluster, servers: Collection[str]) -> set[str]:
-    """Take existing servers out of the swarm and Consul, and delete Consul's data there.
-
-    Nothing changes in a swarm or Consul cluster that also has nodes outside of this cluster.
-
-    Returns:
-        The names of the servers that have left.
-    """
-    with SessionPool() as sessions:
-        view = cluster.view(sessions)
-        commands = leaving_commands(view, servers, partial(data_directory, cluster))
-        released = set()
-
-        def leave(node: Node) -> Iterator[Finding]:
-            if view.run(node, "sh", "-c", " && ".join(commands[node.name])).rc == 0:
-                released.add(node.name)
-            return iter(())
-
-        view.for_each([node for node in view.nodes if commands.get(node.name)], leave)
-    return released
+def _look(
+    cluster: Cluster, sessions: SessionPool, machines: Sequence[Machine], *, is_shown: bool
+) -> Survey:
+    """Survey the machines that run, and refuse those that this workspace must not remove."""
+    endpoints, skip = split_by_state(cluster.endpoints, machines)
+    parts = [part for part in PARTS if part != "docker"] if is_shown else ["owner"]
+    survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
+    servers = [node.name for node in cluster.declaration.servers]
+    try:
+        owner.refuse_replaced_home(cluster, survey)
+        # A machine is its creator's to remove, even if another cluster has adopted it.
+        owner.refuse_foreign_nodes(cluster, [n for n in survey.nodes.values() if n.name in servers])
+    except UsageError as error:
+        error.hint = f"{error.hint}; --forget removes only this workspace's files"
+        raise
+    return with_disks(survey, cluster, machines, None) if is_shown else survey
 
 
-def leaving_commands(
-    view: ClusterView, servers: Collection[str], data_directory: Callable[[Node], str]
-) -> dict[str, list[str]]:
-    """Return the commands with which each server leaves the swarm and Consul."""
-    nodes = [node for node in view.nodes if node.name in servers]
-    names = {node.name for node in view.nodes}
-    commands: dict[str, list[str]] = {node.name: [] for node in nodes}
-
-    def leave_swarm(node: Node) -> Iterator[Finding]:
-        if swarm_of(view, node).get("NodeID") in members_by_id:
-            commands[node.name].append("docker swarm leave --force")
-        return iter(())
-
-    def leave_consul(node: Node) -> Iterator[Finding]:
-        agents = consul_api.json(view, node, "/v1/agent/members", action="list Consul's members")
-        if {agent["Name"] for agent in agents} <= names:
-            commands[node.name] += [
-                "systemctl disable --now --quiet consul",
-                f"find {data_directory(node)} -mindepth 1 -delete",
-                "{ systemctl reset-failed --quiet consul || true; }",  # Consul exits with 1
-            ]
-        return iter(())
-
-    with suppress(NoAnswer):
-        members_by_id = {
-            member.id: member.name for member in members(view, answering_manager(view))
-        }
-        if set(members_by_id.values()) <= names:
-            view.for_each(nodes, leave_swarm)
-    view.for_each([node for node in nodes if node.consul], leave_consul)
-    return commands
+def _effects(survey: Survey, created: Sequence[Machine], departure: Departure) -> list[Effect]:
+    names = [machine.name for machine in created]
+    effects = [Effect("delete", "machine", name) for name in names]
+    effects += [effect for effect in of_removal(survey, names) if effect.verb == "delete"]
+    if not departure.servers:
+        effects += [Effect("delete", "service", service.name) for service in survey.services]
+    return [*effects, *departure.effects()]
 
 
-def _forget(store: ClusterStore, progress: Progress) -> None:
-    """Remove the directory and the Docker contexts of an imported cluster."""
+def _question(name: str, created: Sequence[Machine], departure: Departure) -> str:
+    if not departure.servers:
+        return f"Remove cluster '{name}', its machines and all their data?"
+    losses = ["its machines with all their data"] if created else []
+    losses += [*departure.losses, "its keys in this workspace"]
+    return (
+        f"Remove cluster '{name}'? This deletes {'; '.join(losses)}. These servers stay: "
+        f"{', '.join(departure.servers)}. To leave them as they are, use --forget."
+    )
+
+
+def _refuse_orphans(cluster: Cluster, sessions: SessionPool, created: Sequence[Machine]) -> None:
+    """Refuse to forget saved volumes, or machines that no other workspace manages."""
+    for effect in saved_volumes.of_removal(cluster.store):
+        raise UsageError(
+            f"cluster '{cluster.name}' cannot be forgotten, because its folder has the only copy "
+            f"of {effect.subject}",
+            hint="finish that replacement, or move the copy to a safe place",
+        )
+    if not created:
+        return
+    # Vagrant's machines exist only through this workspace's files.
+    if all(machine.driver == "docker" for machine in created):
+        try:
+            owner.refuse_replaced_home(cluster, look(cluster, sessions, parts=["owner"]))
+        except owner.ReplacedHome:
+            return
+    raise UsageError(
+        f"cluster '{cluster.name}' cannot be forgotten, because no other workspace manages the "
+        f"machines that it has created: {', '.join(machine.name for machine in created)}",
+        hint="hand it over first with `provision cluster export FILE`, and `provision cluster "
+        "import --take-over FILE` in another workspace",
+    )
+
+
+def _forget(store: ClusterStore) -> None:
+    """Remove the directory and the Docker contexts of a cluster."""
     state = store.read()
     if state is not None:
         cluster = Cluster.from_state(store, state)
         for machine in cluster.endpoints:
             remove_context(ClusterMachine(cluster, machine))
-    progress("", "the machines still exist, because they belong to the cluster's home workspace")
     store.remove()
 
 
@@ -174,7 +203,9 @@ def _reconstruct_cluster(store: ClusterStore, has_directory: bool) -> Cluster:
     candidates = ["vagrant"] if (store.directory / "vagrant").is_dir() else ["docker", "vagrant"]
     working = (name for name in candidates if not get_driver(name, {}).check())
     main_driver = next(working, candidates[0]) if has_directory else "docker"
-    cluster = Cluster(store, Shape(), get_driver(main_driver, {}), {}, None, {})
+    # A declaration needs a node, but the machines are found without it.
+    unknown = Declaration((DeclaredNode(store.name, 1, role="manager"),))
+    cluster = Cluster(store, unknown, get_driver(main_driver, {}), {}, None, {})
     if not has_directory:
         if cluster.driver.check():
             raise no_such_cluster(store)

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Self
 
 from provision import deprecation
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster import consul_tls
+from provision.cluster import consul_tls, ownership
 from provision.cluster.cluster import Cluster, call_module, target
 from provision.cluster.playbooks import run_playbooks
 from provision.errors import MachineError
@@ -87,7 +87,8 @@ class Operation:
             exclusive: lock the cluster. Commands that change nothing do not need the lock.
 
         Raises:
-            UsageError: the cluster or its machines do not exist, or another command has locked it.
+            UsageError: the cluster or its machines do not exist, another command has locked it,
+                or this workspace does not own its nodes.
         """
         with (
             SessionPool() as sessions,
@@ -99,6 +100,7 @@ class Operation:
             if complete:
                 cluster.require_machines()
             if exclusive:
+                ownership.require_owner(cluster, sessions)
                 consul_tls.ensure(cluster)
             yield cls(cluster, sessions, progress, subscribers)
 
@@ -109,7 +111,7 @@ class Operation:
 
     def checks(self) -> Sequence[Check]:
         """Return the checks that pass if the subject is healthy."""
-        consul_checks = consul.checks(self.cluster.consul) if self.cluster.shape.has_consul else ()
+        consul_checks = consul.checks(self.cluster.consul) if self.cluster.has_consul else ()
         return (*consul_checks, *swarm.CHECKS)
 
     def play(

@@ -14,6 +14,8 @@ WORKSPACE/clusters/NAME/            0700
     consul/disabled                 exists if the cluster is declared without Consul
     grants/NAME/                    one person's credentials: SSH key, CA, client certificate
     first-bootstrap                 exists while the first ``bootstrap`` has not formed Consul
+    taken-over                      when this workspace took the cluster over from another one
+    reclaiming                      exists while ``cluster reclaim`` has not finished
     imported.json                   home of the cluster, if it is not this workspace
     links                           the ``.provision`` folders that have links to files here
     backups/format-N/               the files of an earlier format, from before their migration
@@ -22,17 +24,17 @@ WORKSPACE/clusters/NAME/            0700
 from __future__ import annotations
 
 import json
-import os
 import re
 import secrets
 import shlex
 import shutil
-import tempfile
 import threading
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from provision import whole_file
 from provision.errors import DataError, Location, UsageError
 from provision.located import dump_data, plain_yaml
 from provision.machines import places, ssh_files, state
@@ -44,6 +46,12 @@ __all__ = ["ClusterState", "ClusterStore", "MachineRecord"]
 
 # A machine's name is NAME-node-N. It must be a valid host name, with at most 63 characters.
 _NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?")
+
+REGAIN_HINT = (
+    "run `provision cluster import --take-over FILE` if you have an export, or else `provision "
+    "cluster reclaim`; both keep the cluster's data"
+)
+"""The advice for a cluster whose state is lost."""
 
 _GITIGNORE = ".gitignore"
 _MIGRATION = threading.Lock()  # A command writes files from one thread per machine.
@@ -73,12 +81,7 @@ class ClusterStore:
     """
 
     def __init__(self, root: Path, name: str) -> None:
-        if not _NAME.fullmatch(name):
-            raise UsageError(
-                f"{name!r} is not a valid cluster name",
-                hint="use at most 40 lower-case letters, digits and inner hyphens, because "
-                "the host names of its machines begin with it",
-            )
+        self.check_name(name)
         self.name = name
         self._is_locked = False
         self._read_unlocked = False
@@ -98,6 +101,18 @@ class ClusterStore:
         self.first_bootstrap = self.directory / "first-bootstrap"
         self.imported = self.directory / "imported.json"
         self.links = self.directory / "links"
+        self.reclaiming = self.directory / "reclaiming"
+        self._taken_over = self.directory / "taken-over"
+
+    @staticmethod
+    def check_name(name: str) -> None:
+        """Raise UsageError if a cluster cannot have this name."""
+        if not _NAME.fullmatch(name):
+            raise UsageError(
+                f"{name!r} is not a valid cluster name",
+                hint="use at most 40 lower-case letters, digits and inner hyphens, because "
+                "the host names of its machines begin with it",
+            )
 
     @staticmethod
     def names(root: Path) -> list[str]:
@@ -175,7 +190,7 @@ class ClusterStore:
             "`provision cluster import FILE`"
             if self.imported.exists()
             else "`provision cluster import --take-over FILE` if you have an export, or else "
-            "`provision up` with the same options: it finds existing machines by their labels"
+            "`provision cluster reclaim`, which reads the nodes and their roles from the machines"
         )
         return DataError(
             f"the state of cluster '{self.name}' is damaged: {reason}",
@@ -193,14 +208,35 @@ class ClusterStore:
         """Remove only the state. The keys and the ID are still valid for existing machines."""
         self.state_file.unlink(missing_ok=True)
 
+    def read_identity(self) -> str:
+        """Return the cluster's random ID, or "" if it has none yet."""
+        try:
+            return self.identity_file.read_text("ascii", errors="replace").strip()
+        except FileNotFoundError:
+            return ""
+
     def ensure_identity(self) -> str:
         """Return the cluster's random ID, and create it on first use."""
-        with suppress(FileNotFoundError):
-            if identity := self.identity_file.read_text("ascii", errors="replace").strip():
-                return identity
-        identity = secrets.token_hex(16)
-        self._write(self.identity_file, identity + "\n")
+        if not (identity := self.read_identity()):
+            identity = secrets.token_hex(16)
+            self._write(self.identity_file, identity + "\n")
         return identity
+
+    def taken_over(self) -> int:
+        """Return when this workspace took the cluster over, in microseconds since 1970, or 0."""
+        try:
+            return int(self._taken_over.read_bytes())
+        except (FileNotFoundError, ValueError):
+            return 0
+
+    def take_over(self, *, after: int = 0) -> None:
+        """Record that this workspace is the cluster's home from now on.
+
+        Parameters:
+            after: the ``taken_over`` of the previous home, whose clock may be ahead.
+        """
+        moment = max(time.time_ns() // 1000, after + 1, self.taken_over() + 1)
+        self._write(self._taken_over, f"{moment}\n")
 
     def ensure_keypair(self) -> str:
         """Return the cluster's public SSH key as one line, and create the key pair on first use.
@@ -345,10 +381,10 @@ class ClusterStore:
             folder.mkdir(exist_ok=True, mode=0o700)
         for file in (self.directory / places.SERVERS_FILE, self.state_file):
             if file.exists():
-                self._replace(copy / file.name, file.read_bytes())
+                whole_file.write(copy / file.name, file.read_bytes(), durable=True)
             else:  # The user may have gone back and upgraded again.
                 (copy / file.name).unlink(missing_ok=True)
-        self._replace(self.state_file, state.dump(migrated).encode())
+        whole_file.write(self.state_file, state.dump(migrated), durable=True)
 
     def _write(self, path: Path, text: str) -> None:
         self._make_directory()
@@ -356,22 +392,4 @@ class ClusterStore:
             with _MIGRATION:
                 self._migrate()
                 self.has_written = True
-        self._replace(path, text.encode())
-
-    def _replace(self, path: Path, content: bytes) -> None:
-        """Write a file atomically and durably, with mode 0600."""
-        descriptor, temporary = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
-        try:
-            with os.fdopen(descriptor, "wb") as file:
-                file.write(content)
-                file.flush()
-                os.fsync(file.fileno())
-            Path(temporary).replace(path)
-        except BaseException:
-            Path(temporary).unlink(missing_ok=True)
-            raise
-        folder = os.open(path.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        whole_file.write(path, text, durable=True)

@@ -14,10 +14,10 @@ from pathlib import Path
 
 from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
+from provision.cluster.declaration import DeclaredNode, with_each_node
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.cluster.project_links import linked
-from provision.cluster.shape import Named, Shape
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import CLUSTER_KEY, Bundle
@@ -115,6 +115,8 @@ def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imp
     consul_tls.ensure(imported.cluster)
     grants = Grants(store)
     grants.write_variables()
+    store.take_over()
+    store.reclaiming.unlink(missing_ok=True)
     store.imported.unlink(missing_ok=True)
     people = [grant.name for grant in grants.all() if not grant.revoked]
     return dataclasses.replace(imported, people=people)
@@ -154,41 +156,23 @@ def _save(
 
 def _as_servers(state: ClusterState) -> ClusterState:
     """Return the state with all machines as existing servers. The nodes keep their roles."""
-    shape = Shape(**state.shape)
-    sans = {entry.name: entry.tls_sans for entry in shape.named}
-    named = [
-        Named(
-            name=spec.name,
-            index=spec.index,
-            driver=StaticDriver.name,
-            options=_server_options(state.machines[spec.name].endpoint),
-            tls_sans=sans.get(spec.name, ()),
-        )
-        for spec in shape.specs(state.cluster)
-    ]
-    # Managers are identified by their index, which stays the same.
-    static_shape = dataclasses.replace(
-        shape, nodes=0, numbers=(), named=named, leaders=shape.manager_indexes
-    )
-    return dataclasses.replace(
-        state,
-        driver=StaticDriver.name,
-        driver_options={},
-        shape=static_shape.for_state(),
-    )
+
+    def as_server(node: DeclaredNode) -> DeclaredNode:
+        options = _server_options(state.machines[node.name].endpoint)
+        return dataclasses.replace(node, driver=StaticDriver.name, options=options)
+
+    servers = with_each_node(state, as_server)
+    return dataclasses.replace(servers, driver=StaticDriver.name, driver_options={})
 
 
 def _with_key(state: ClusterState, key: Path | None) -> ClusterState:
     """Return the state with the path of a key for existing servers."""
-    if key is None:
-        return state
-    named = [
-        {**entry, "options": {**entry["options"], "key": str(key)}}
-        if entry["driver"] == StaticDriver.name
-        else entry
-        for entry in state.shape.get("named", ())
-    ]
-    return dataclasses.replace(state, shape={**state.shape, "named": named})
+
+    def with_key(node: DeclaredNode) -> DeclaredNode:
+        options = {**node.options, "key": str(key)}
+        return dataclasses.replace(node, options=options) if key and node.is_server else node
+
+    return with_each_node(state, with_key)
 
 
 def _server_options(endpoint: Endpoint) -> dict[str, str]:
@@ -224,7 +208,7 @@ def _clear(store: ClusterStore) -> None:
     """Remove an earlier import, beginning with the state, so that no incomplete cluster remains."""
     store.forget_state()
     for path in store.directory.iterdir():
-        if path.name in ("lock", "links", "backups"):
+        if path.name in ("lock", "links", "backups", "replacing", "pinned"):
             continue
         if path.is_dir():
             shutil.rmtree(path)

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
-import getpass
 import json
-import socket
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from provision.cluster.ownership import home_of
 from provision.errors import DataError, Location
 from provision.machines.store import ClusterStore, rename_hint
 
@@ -32,10 +31,9 @@ class Origin:
     @classmethod
     def of_workspace(cls, store: ClusterStore, person: str = "") -> Origin:
         """Return the origin for an export from this workspace."""
-        workspace = store.root
         return cls(
             identity=store.ensure_identity(),
-            home=f"{_user()}@{socket.gethostname()}:{workspace}",
+            home=home_of(store),
             exported=datetime.now(UTC).isoformat(timespec="seconds"),
             person=person,
         )
@@ -67,10 +65,3 @@ def read(store: ClusterStore) -> Origin | None:
 def write(store: ClusterStore, origin: Origin) -> None:
     """Save the origin of a cluster."""
     store.write_file(store.imported, json.dumps(dataclasses.asdict(origin), indent=2) + "\n")
-
-
-def _user() -> str:
-    try:
-        return getpass.getuser()
-    except (KeyError, OSError):  # In some CI jobs, the account has no name.
-        return "unknown"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -12,6 +11,7 @@ from provision.errors import MachineError
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.driver import Endpoint
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
+from provision.waiting import attempts
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
@@ -82,13 +82,12 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
     """
     name = str(container.name)
     environment = {"KEY": public_key, "TIMEOUT": str(BOOT_TIMEOUT)}
-    deadline = time.monotonic() + BOOT_TIMEOUT
     try:
-        boot = parse_boot(execute(engine, name, ["sh", "-c", _WATCH_BOOT], environment))
         # A busy Engine sometimes ends the output of a command that is still running.
-        while boot.state == "unknown" and time.monotonic() < deadline:
-            time.sleep(0.5)
+        for _ in attempts(BOOT_TIMEOUT):
             boot = parse_boot(execute(engine, name, ["sh", "-c", _WATCH_BOOT], environment))
+            if boot.state != "unknown":
+                break
     except MachineError as error:
         raise MachineError(
             f"{name} did not boot: {error}", host=name, hint=_retry_hint(engine, name)

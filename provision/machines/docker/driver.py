@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
@@ -14,9 +13,10 @@ from provision.machines import host_limits, subnets
 from provision.machines.docker import boot as docker_boot
 from provision.machines.docker import network as docker_network
 from provision.machines.docker import volumes
+from provision.machines.docker.disk import ContainerDisk
 from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
 from provision.machines.docker.engine_host import EngineHost, check_shape, disk_note
-from provision.machines.docker.labels import CLUSTER, INDEX, MACHINE, require_owner
+from provision.machines.docker.labels import CLUSTER, IDENTITY, INDEX, MACHINE, require_owner
 from provision.machines.docker.node import MIB, NodePlan, is_in_progress, start_new
 from provision.machines.docker.node_image import SOURCES, NodeImages
 from provision.machines.docker.publishing import is_routable, published_ports, publishing_note
@@ -28,6 +28,7 @@ from provision.machines.driver import (
     MachineState,
     Progress,
 )
+from provision.waiting import attempts
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
@@ -209,6 +210,23 @@ class DockerDriver:
         self._get(cluster, name)
         return docker_boot.logs(self._engine, name, lines)
 
+    def disk(self, cluster: ClusterSpec, name: str) -> ContainerDisk:
+        """Return the files of a machine, which need not run."""
+        return ContainerDisk(self._get(cluster, name))
+
+    def discover(self, cluster: str) -> tuple[str, list[MachineSpec]]:
+        """Return the ID and the machines of a cluster whose state is lost, in any workspace."""
+        with docker_errors(f"list the machines of {cluster}"):
+            containers = self._engine.client.containers.list(
+                all=True, filters={"label": f"{CLUSTER}={cluster}"}, ignore_removed=True
+            )
+        containers.sort(key=lambda container: _machine(container).index)
+        specs = [
+            MachineSpec(m.name, m.index, m.cpus or 2, m.memory or 2048, image=image)
+            for m, image in ((_machine(c), c.attrs["Config"]["Image"]) for c in containers)
+        ]
+        return containers[0].labels.get(IDENTITY, "") if containers else "", specs
+
     def _find(self, cluster: ClusterSpec, name: str) -> Container | None:
         """Return the machine's container or None. Raise an error if it is not this cluster's."""
         from docker.errors import NotFound
@@ -345,14 +363,13 @@ def new_container(
 
 def _after_earlier_requests(request: Callable[[], T]) -> T:
     """Retry a request while the Engine is still busy with a request from a killed command."""
-    deadline = time.monotonic() + REQUEST_TIMEOUT
-    while True:
+    for elapsed in attempts(REQUEST_TIMEOUT, 0.2):
         try:
             return request()
         except MachineError as error:
-            if not is_in_progress(error) or time.monotonic() > deadline:
+            if not is_in_progress(error) or elapsed >= REQUEST_TIMEOUT:
                 raise
-        time.sleep(0.2)
+    raise AssertionError("the last attempt returns or raises")
 
 
 def _start_container(engine: Engine, plan: NodePlan, progress: Progress) -> Container:

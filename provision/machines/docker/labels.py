@@ -47,11 +47,11 @@ def require_owner(
     if owner:
         raise UsageError(
             f"{kind} {name} belongs to cluster {owner}",
-            hint=f"use another name, or run `provision --cluster {owner} down`",
+            hint=f"use another name; `provision --cluster {owner} status` shows that cluster",
         )
     raise UsageError(
         f"the name {name} is taken by a {kind} that provision did not create",
-        hint=f"use another name, or run `docker {kind} rm {name}`",
+        hint=f"use another name; `docker {kind} inspect {name}` shows what it is",
     )
 
 
@@ -62,12 +62,12 @@ def _require_workspace(labels: Mapping[str, str], cluster: ClusterSpec) -> None:
     # A different ID in the same workspace means that the state was deleted, but not the machines.
     if home == str(cluster.workspace):
         return
+    selection = f"set PROVISION_DIR={shlex.quote(home)}, or " if home else ""
     where = f"another workspace: {home}" if home else "another workspace"
     raise UsageError(
         f"cluster '{cluster.name}' on this engine belongs to {where}",
-        hint="use another name with --cluster, or run "
-        f"`PROVISION_DIR={shlex.quote(home)} provision --cluster {cluster.name} down`"
-        if home
-        else "use another name with --cluster, or remove its containers, which "
-        f"`docker ps -a --filter label={CLUSTER}={cluster.name}` lists",
+        hint=f"to use that cluster, {selection}run `provision cluster export FILE` there and "
+        "`provision cluster import FILE` here; if its state is lost, run `provision cluster "
+        "reclaim`; for a new cluster, use another name with --cluster, because `down` in that "
+        "workspace destroys its machines and their data",
     )

@@ -43,7 +43,8 @@ def subnet_of(network: Network) -> ipaddress.IPv4Network:
             return subnet
     raise MachineError(
         f"network {network.name} has no IPv4 subnet",
-        hint="run `provision down`, then `provision up`, to create the cluster again",
+        hint=f"stop the machines, run `docker network rm {network.name}`, then `provision up`, "
+        "which creates the network again",
     )
 
 
@@ -60,7 +61,7 @@ def check(engine: Engine, cluster: ClusterSpec, highest_index: int) -> None:
         if requested is not None and requested != subnet:
             raise UsageError(
                 f"the subnet of cluster {cluster.name} is {subnet} and cannot be changed",
-                hint="omit --subnet, or run `provision down` first to remove the cluster",
+                hint="omit --subnet, or create another cluster with --cluster NAME",
             )
         subnets.address(subnet, highest_index)
         return
