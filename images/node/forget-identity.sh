@@ -14,6 +14,9 @@ rm -f /etc/ssh/ssh_host_*
 # The proxy settings of the machine that creates the image. They may contain passwords.
 rm -rf /etc/docker/environment /etc/systemd/system/docker.service.d
 
+# The record of the role docker has checksums of these files. The role recognizes the others by their content.
+rm -rf /var/lib/provision/docker
+
 # The password of a mirror of Docker's repository.
 rm -f /etc/apt/auth.conf.d/provision-docker.conf
 

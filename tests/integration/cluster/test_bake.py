@@ -157,11 +157,7 @@ def test_clusters_with_the_same_settings_install_once(
 def test_nodes_from_the_image_need_only_configuration(runs: list[Run]) -> None:
     for run in runs:
         assert run.changed == {
-            "docker : Create the folder for certificates",
-            "docker : Copy the accepted authorities, the certificate and its key",
-            "docker : Create the folders for systemd drop-in files",
-            "docker : Write Docker's environment variables",
-            "docker : Write the drop-in files",
+            "docker : Configure Docker",
             "docker : Start Docker",
         }
         # The declared shape contains the requested image, not the baked one.

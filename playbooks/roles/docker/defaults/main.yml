@@ -30,7 +30,8 @@ docker_extra_packages: []
 # Install Docker's SDK for Python. ansible-playbook needs it on the hosts, provision does not.
 docker_python_sdk: false
 
-# Size at which a container's log file is rotated, and number of files to keep per container.
+# Size at which a container's log file is rotated, and number of files to keep per container. With these defaults, a
+# node keeps its own values.
 docker_log_max_size: 10m
 docker_log_max_file: 3
 
@@ -66,12 +67,12 @@ docker_environment: {}
 # Start Docker Engine. Set this to false to build a machine image.
 docker_start: true
 
-# Restart Docker Engine if its configuration has changed since it started. `provision up` sets this to false for
-# nodes in a swarm, because it drains each node before it restarts Docker.
+# Restart Docker Engine if its configuration has changed since it started. provision sets this to false at first,
+# because it takes each node out of service before it restarts Docker.
 docker_restart: true
 
-# Further settings for daemon.json. They override those of the role. Do not use `live-restore`, which prevents swarm
-# mode, or `hosts`, which conflicts with the service's command line.
+# Further settings for daemon.json. They override those of the role and of the node, and lists extend the node's. Do not
+# use `live-restore`, which prevents swarm mode, or `hosts`, which conflicts with the service's command line.
 docker_daemon_options: {}
 
 # Systems on which the role installs Docker, and architectures as `uname -m` prints them. If one host is unsupported,

@@ -1,10 +1,5 @@
 ---
-# Restart one host at a time, so that a swarm keeps its quorum. The socket unit opens the port for TLS, and a restart of
-# the socket also restarts the service.
+# For playbooks that change Docker's files themselves. The role restarts Docker without this handler.
 - name: Restart Docker
-  ansible.builtin.systemd:
-    name: docker.socket
-    state: restarted
-    daemon_reload: true
-  throttle: 1
+  ansible.builtin.include_tasks: restart.yml
   when: docker_restart | bool

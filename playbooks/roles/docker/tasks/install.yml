@@ -75,17 +75,17 @@
              | map('regex_replace', '^(docker[.]io|docker-ce|docker(?:-ce)?-cli)$', '\1=' ~ docker_selected) | list }}
         install_recommends: false
         policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
-      when: docker_preferred_version | string | length > 0 and docker_selected | length > 0
+      when: docker_preferred_version | string | length > 0 and docker_selected | length > 0 and not docker_defers_packages | bool
 
 - name: Install the packages
   ansible.builtin.apt:
     name: "{{ docker_packages_of_source[docker_chosen_source] + docker_extra_packages }}"
     install_recommends: false
     policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
-  when: not (ansible_check_mode and docker_repository_added | default({}) is changed)
+  when: not (ansible_check_mode and docker_repository_added | default({}) is changed) and not docker_defers_packages | bool
 
 - name: Forget an earlier fallback
   ansible.builtin.file:
     path: /etc/docker/provision-fallback
     state: absent
-  when: docker_source != 'auto' or docker_chosen_source == 'docker-ce'
+  when: (docker_source != 'auto' or docker_chosen_source == 'docker-ce') and not docker_defers_packages | bool

@@ -21,34 +21,8 @@
   when: docker_source != 'auto' or docker_version_output.rc != 0
 
 # The configuration comes before the package, which starts Docker when it is installed.
-- name: Create the folder for Docker's configuration
-  ansible.builtin.file:
-    path: /etc/docker
-    state: directory
-    owner: root
-    group: root
-    mode: "0755"
-
-- name: Install the certificate
-  ansible.builtin.include_tasks: certificate.yml
-  when: docker_tls | bool and not docker_tls_keep | bool
-
-- name: Configure Docker
-  ansible.builtin.template:
-    src: "{{ docker_templates }}/daemon.json.j2"
-    dest: /etc/docker/daemon.json
-    owner: root
-    group: root
-    mode: "0644"
-    # Docker 20.10 and older cannot validate the file.
-    validate: >-
-      {{ 'dockerd --validate --config-file %s'
-         if docker_installed_version is version('23', '>=') else omit }}
-  register: docker_configured
-
-# This comes after daemon.json, so that the port is never open without client verification.
-- name: Configure Docker's systemd units
-  ansible.builtin.include_tasks: units.yml
+- name: Merge the role's configuration into the node's
+  ansible.builtin.import_tasks: configure.yml
 
 # Node images do not contain this file, so nodes that already have Docker need it too.
 - name: Give apt the password of Docker's repository
@@ -115,25 +89,38 @@
         name: docker
         state: started
         enabled: true
+      failed_when: false
       when: not ansible_check_mode or docker_version_output.rc == 0
 
     # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
-    # Check mode writes no files, so it uses the results of the tasks instead.
-    # `provision up` and `provision plan` recognize this task and its handler by their names.
     - name: Compare the running Docker with its configuration
-      ansible.builtin.command: find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid
+      ansible.builtin.shell: >-
+        systemctl is-active --quiet docker.service || exit 3;
+        find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid 2>/dev/null; exit 0
       register: docker_outdated
-      changed_when: >-
-        docker_outdated.stdout | default('') | length > 0
-        or (ansible_check_mode and docker_version_output.rc == 0
-            and [docker_configured, docker_certificate | default({}), docker_environment_written,
-                 docker_units_added, docker_units_removed] | select('changed') | length > 0)
+      changed_when: false
       failed_when: false
       check_mode: false
-      notify: Restart Docker
 
-    - name: Restart Docker now if it is outdated
-      ansible.builtin.meta: flush_handlers
+    # provision reads this fact. Check mode writes no files, so it uses the comparison instead.
+    - name: Note whether Docker needs a restart
+      ansible.builtin.set_fact:
+        docker_needs_restart: "{{ docker_is_outdated | bool }}"
+      changed_when: docker_is_outdated | bool
+
+    # A Docker that did not start has no containers to protect, and gets its previous configuration back.
+    - name: Restart Docker if it is outdated or did not start
+      ansible.builtin.include_tasks: restart.yml
+      when:
+        - not ansible_check_mode
+        - docker_outdated.rc != 0 or (docker_needs_restart | bool and docker_restart | bool)
+
+    - name: Forget the previous configuration
+      ansible.builtin.file:
+        path: /var/lib/provision/docker/previous.json
+        state: absent
+      changed_when: false
+      when: not docker_needs_restart | bool
 
     - name: Wait until Docker answers
       ansible.builtin.uri:

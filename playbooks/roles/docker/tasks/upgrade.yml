@@ -37,9 +37,7 @@
   check_mode: false
 
 - name: Restart Docker if it runs the old version
-  ansible.builtin.systemd_service:
-    name: docker
-    state: restarted
+  ansible.builtin.include_tasks: restart.yml
   when: docker_versions.stdout_lines | unique | length > 1
 
 - name: Wait until the node is back in the swarm

@@ -1,5 +1,5 @@
 ---
-docker_templates: "{{ role_path }}/../../../templates"
+docker_templates: "{{ role_path }}/templates"
 
 # "Docker version 20.10.24+dfsg1, build 297e128" becomes "20.10.24". Without Docker, the version is "0".
 docker_installed_version: >-
@@ -76,10 +76,52 @@ docker_configuration:
   - /etc/systemd/system/docker.socket.d
   - /etc/systemd/system/docker.service.d
 
-# Drop-in files for Docker's systemd units.
-docker_unit_additions:
-  - {unit: docker.socket, name: tls, wanted: "{{ docker_tls | bool }}"}
-  - {unit: docker.service, name: environment, wanted: "{{ docker_effective_environment | length > 0 }}"}
+docker_is_outdated: >-
+  {{ docker_outdated.rc == 0
+     and (docker_outdated.stdout | length > 0 or docker_defers_packages | bool or (ansible_check_mode and docker_configured is changed)) }}
+
+# Replacing the package stops Docker, so it waits for the run that may restart it.
+docker_defers_packages: >-
+  {{ not docker_restart | bool and docker_version_output.rc == 0 and docker_source != 'auto'
+     and docker_engine_package not in docker_present_packages }}
+
+# files/configure.py, with the modules that it imports before it.
+docker_program:
+  - python3
+  - -Ic
+  - "{{ lookup('ansible.builtin.file', role_path ~ '/files/start.py') }}"
+docker_modules:
+  - [daemon_json, "{{ lookup('ansible.builtin.file', role_path ~ '/files/daemon_json.py') }}"]
+  - [node_files, "{{ lookup('ansible.builtin.file', role_path ~ '/files/node_files.py') }}"]
+  - [engine_unit, "{{ lookup('ansible.builtin.file', role_path ~ '/files/engine_unit.py') }}"]
+  - [conflicts, "{{ lookup('ansible.builtin.file', role_path ~ '/files/conflicts.py') }}"]
+  - [configure, "{{ lookup('ansible.builtin.file', role_path ~ '/files/configure.py') }}"]
+
+# The input and the output of that program. `provision plan` evaluates these variables too.
+docker_request:
+  wanted: "{{ lookup('ansible.builtin.template', docker_templates ~ '/daemon.json.j2') }}"
+  options: "{{ docker_daemon_options }}"
+  tls_port: "{{ docker_tls_port if docker_tls | bool else 0 }}"
+  swarm: "{{ group_names | intersect(['swarm_managers', 'swarm_workers']) | length > 0 and not docker_cluster_store }}"
+  files: >-
+    {{ {} | combine(docker_port_files if docker_tls | bool else {})
+          | combine(docker_certificate_files if docker_tls | bool and not docker_tls_keep | bool else {})
+          | combine(docker_environment_files if docker_effective_environment else {}) }}
+docker_comparison: "{{ docker_checked.stdout | from_json }}"
+
+# The socket unit opens the port, and dockerd uses TLS on it. An option in the service's command line would not work
+# with all packages, and `hosts` in daemon.json conflicts with that command line.
+docker_port_files:
+  /etc/systemd/system/docker.socket.d/tls.conf: "{{ lookup('ansible.builtin.template', docker_templates ~ '/docker-tls.conf.j2') }}"
+docker_certificate_files:
+  /etc/docker/tls/ca.pem: "{{ lookup('ansible.builtin.file', docker_tls_files ~ '/' ~ docker_tls_clients, rstrip=false) }}"
+  /etc/docker/tls/cert.pem: "{{ lookup('ansible.builtin.file', docker_server_files ~ '.pem', rstrip=false) }}"
+  /etc/docker/tls/key.pem: "{{ lookup('ansible.builtin.file', docker_server_files ~ '-key.pem', rstrip=false) }}"
+docker_server_files: "{{ docker_tls_files }}/servers/{{ inventory_hostname }}"
+docker_environment_files:
+  /etc/docker/environment: "{{ lookup('ansible.builtin.template', docker_templates ~ '/docker-environment.j2') }}"
+  /etc/systemd/system/docker.service.d/environment.conf: >-
+    {{ lookup('ansible.builtin.template', docker_templates ~ '/docker-environment.conf.j2') }}
 
 # Until Docker is installed, it is unknown whether it supports a cluster store.
 docker_uses_cluster_store: "{{ docker_cluster_store | length > 0 and docker_installed_version != '0' }}"
