@@ -15,16 +15,17 @@ from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.declaration import Declaration
 from provision.cluster.driver_choice import DriverChoice, select_driver
 from provision.cluster.dry_run import changed_variables, playbook_changes
+from provision.cluster.nodes import saved_volumes
 from provision.cluster.project_file import FILE, ProjectFile
 from provision.cluster.request import ClusterRequest
 from provision.cluster.shape import Shape, request_of
-from provision.cluster.survey import docker, effects, owner, restart
+from provision.cluster.survey import effects, owner, restart, swarm
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.without_consul import refuse_dependent_settings, refuse_running_agents
 from provision.errors import MachineError, ProvisionError
-from provision.machines.driver import ClusterSpec, Machine, MachineState, Progress
+from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
@@ -86,6 +87,7 @@ class Proposal:
     Parameters:
         cluster: the cluster with its new declaration. It is not saved yet.
         present: the cluster as it is saved; None if it is new.
+        specs: the machines. A new server's has the host key with which it was surveyed.
         failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
     """
 
@@ -94,6 +96,7 @@ class Proposal:
     cluster: Cluster
     present: Cluster | None
     choice: DriverChoice
+    specs: Sequence[MachineSpec]
     failures: Mapping[str, ProvisionError]
 
 
@@ -175,7 +178,7 @@ def propose(
     )
     if install:
         failures |= {name: _unknown(name, survey) for name in new_servers if name in survey.silent}
-        docker.adapt(preview, survey, has_roles=bool(request.managers or request.manager_names))
+        swarm.adapt(preview, survey, request)
     refuse(preview, survey, install=install)
 
     states = {machine.name: machine.state for machine in machines} if present else {}
@@ -187,13 +190,20 @@ def propose(
     if present and (leaving := result.nodes("remove")):
         survey = with_disks(survey, present, machines, leaving)
         effects.refuse_stranded(survey, leaving)
-        result = replace(result, effects=effects.of_removal(survey, leaving))
+        losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
+        result = replace(result, effects=losses)
     changes = [_with_contents(change, survey) for change in result.changes]
     changes += _undeclared(cluster, request)
     for section in SECTIONS.values() if install else [owner]:
         changes += section.changes(preview, survey)
     result = _with_changes(replace(result, changes=[]), changes, survey)
-    return Proposal(result, survey, cluster, present, choice, failures)
+    specs = [
+        replace(spec, options={**spec.options, "host-key": new_servers[spec.name].host_keys[0]})
+        if spec.name in new_servers
+        else spec
+        for spec in cluster.declaration.specs()
+    ]
+    return Proposal(result, survey, cluster, present, choice, specs, failures)
 
 
 def refuse(cluster: Cluster, survey: Survey, *, install: bool = True) -> None:

@@ -31,7 +31,8 @@
         that: swarm_status.node | length == 0 or swarm_status.node in swarm_members.nodes | map(attribute='ID')
         fail_msg: >-
           {{ inventory_hostname }} is in a swarm, but not in {{ swarm_clusters | first }}, which {{ swarm_manager }} manages.
-          Run `docker swarm leave` on it to let it join.
+          If that swarm is another cluster of provision, use `provision cluster import --take-over FILE` or
+          `provision cluster reclaim`. Otherwise, `docker swarm leave` on it stops its tasks and lets it join this one.
         quiet: true
       any_errors_fatal: true
 
@@ -76,13 +77,33 @@
       throttle: 1
       when: swarm_status.node | length > 0
 
+    - name: List the swarm's networks
+      community.docker.docker_host_info:
+        networks: true
+        networks_filters: {scope: swarm}
+        verbose_output: true
+      register: swarm_present
+      until: swarm_present is not failed
+      retries: 5
+      delay: 2
+      run_once: true
+      delegate_to: "{{ swarm_manager }}"
+
+    # The default network neither replaces one with its name, nor takes addresses that another one may have.
     - name: Create the overlay networks
       community.docker.docker_network:
         name: "{{ item.name }}"
         driver: overlay
         attachable: "{{ item.attachable | default(false) }}"
-        ipam_config: "{{ [{'subnet': item.subnet}] if item.subnet is defined else omit }}"
+        ipam_config: "{{ [{'subnet': item.subnet}] if swarm_has_subnet | bool else omit }}"
         driver_options: "{{ item.driver_options | default(omit) }}"
+      vars:
+        swarm_is_default: "{{ item.name == 'services' and item.subnet | default('') == '10.10.1.0/24' and not item.driver_options | default({}) }}"
+        swarm_has_subnet: "{{ item.subnet is defined and not (swarm_is_default | bool and swarm_near_subnets) }}"
+        swarm_near_subnets: >-
+          {{ swarm_present.networks | map(attribute='IPAM.Config') | select | flatten | map(attribute='Subnet', default='')
+             | select('match', '10[.](10[.]1[.].*|10[.]0[.]0/(1.|2[0-3])|.*/([89]|1[0-4]))$') | list }}
+      when: not (swarm_is_default | bool and 'services' in swarm_present.networks | selectattr('Attachable') | map(attribute='Name'))
       loop: "{{ swarm_networks }}"
       loop_control:
         label: "{{ item.name }}"

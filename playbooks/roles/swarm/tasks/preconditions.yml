@@ -12,7 +12,7 @@
     that: ansible_check_mode or swarm_status.state != 'stopped'
     fail_msg: >-
       Docker does not answer: {{ swarm_status.error }}. Run `journalctl -u docker` on {{ inventory_hostname }} to see
-      why, or `provision node replace {{ inventory_hostname }}` to create the node again.
+      why.
     quiet: true
 
 - name: Check that the manager is unlocked
@@ -29,7 +29,7 @@
     fail_msg: >-
       {{ inventory_hostname }} cannot take part in the swarm (state {{ swarm_status.state }}): {{ swarm_status.error }}
       If it was discarded after a loss of quorum, run `provision recover manager {{ inventory_hostname }}`
-      to make it leave. Otherwise run `provision node replace {{ inventory_hostname }}` to create it again.
+      to make it leave. Otherwise run `journalctl -u docker` on it to see why.
     quiet: true
 
 - name: Check that all nodes are in the same swarm
@@ -37,7 +37,8 @@
     that: swarm_clusters | length <= 1
     fail_msg: >-
       The nodes are in different swarms: {{ swarm_statuses | selectattr('cluster') | items2dict('host', 'cluster') | to_json }}.
-      Run `docker swarm leave` on the nodes that are in the wrong swarm.
+      Give each swarm its own inventory. `docker swarm leave` on a node stops its tasks, and on the last manager deletes
+      the services and secrets of its swarm.
     quiet: true
   run_once: true
 
@@ -46,7 +47,7 @@
     that: swarm_clusters | length > 0 or swarm_status.node | length == 0
     fail_msg: >-
       {{ inventory_hostname }} is in a swarm that has no manager in this inventory.
-      Run `docker swarm leave` on it if it should not be in that swarm.
+      Add the managers. If it should not be in that swarm, run `docker swarm leave` on it, which stops its tasks.
     quiet: true
 
 - name: Check that all managers are reached before a swarm is created
