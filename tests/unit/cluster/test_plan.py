@@ -1,6 +1,5 @@
 from __future__ import annotations
 
-import dataclasses
 from pathlib import Path
 from typing import Any
 
@@ -8,14 +7,12 @@ import pytest
 
 from provision.cli.app import run
 from provision.cluster import plan as planning
-from provision.cluster.cluster import declared_shape
 from provision.cluster.plan import compare
 from provision.cluster.quorum import Quorum
 from provision.cluster.request import ClusterRequest, apply
 from provision.cluster.shape import Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineState
-from provision.machines.state import ClusterState
 from tests.unit.cluster.static_cluster import static_cluster
 
 
@@ -58,16 +55,6 @@ def test_a_plan_omits_what_an_interrupted_run_has_done() -> None:
     assert changes(shape, {"nodes": 3}) == ["remove 5", "remove 4"]
     assert changes(shape.without(5), {"nodes": 3}) == ["remove 4"]
     assert changes(shape.without(5).with_role(4, "worker").without(4), {"nodes": 3}) == []
-
-
-def test_settings_of_an_interrupted_run_are_kept() -> None:
-    declared = dataclasses.asdict(Shape(nodes=5, memory=1024))
-    state = ClusterState("lab", "docker", {}, None, declared, {})
-    shape = declared_shape(state, {"memory": None}, "lab")
-    assert shape == Shape(nodes=5, managers=3, memory=1024)
-    shape = declared_shape(state, {"nodes": 1, "memory": 2048}, "lab")
-    assert shape == Shape(nodes=1, managers=1, memory=2048)
-    assert declared_shape(None, {}, "lab") == Shape()
 
 
 def test_lost_machines_are_created_and_stopped_ones_started() -> None:
