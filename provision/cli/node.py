@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Sequence
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, consent, delete_volumes_option, open_operation
+from provision.cli.operation import consent, delete_volumes_option, open_operation
 from provision.cli.output import table
 from provision.errors import UsageError
 
@@ -200,6 +199,7 @@ def remove(
     from provision.cluster.nodes.removal import remove, update_consul
     from provision.cluster.operation import Operation
 
+    settings(ctx).refuse_loss()
     with open_operation(ctx, Operation, complete=False) as operation:
         target = operation.cluster.node(node)
         answers = consent(yes=yes, delete_volumes=delete_volumes)
@@ -211,38 +211,44 @@ def remove(
 @node_argument
 @click.option("--release", metavar="NAME", help="Debian release of the new machine.")
 @click.option("--force", is_flag=True, help="Replace the node even if it does not respond.")
+@click.option("--no-copy", is_flag=True, help="Do not copy the node's volumes to the new machine.")
 @yes_option
+@delete_volumes_option
 @timeout_option
 @common_options
 @click.pass_context
 def replace(
-    ctx: click.Context, /, node: str, release: str | None, force: bool, yes: bool, timeout: float
+    ctx: click.Context,
+    /,
+    node: str,
+    release: str | None,
+    force: bool,
+    no_copy: bool,
+    yes: bool,
+    delete_volumes: bool,
+    timeout: float,
 ) -> None:
-    """Destroy a node's machine and create it again.
+    """Destroy a node's machine and create it again, with its volumes.
 
-    The new node has the same name, role, and labels. Refuses if the cluster would lose quorum,
-    even with --force.
+    The new node has the same name, role, and labels. Its volumes are copied by way of this machine,
+    and services that use them are down until it has joined. Plain containers and folders that
+    containers mount are not copied. Refuses if the cluster would lose quorum, even with --force.
 
     If this command is interrupted, run it again to continue.
     """
     from provision.cli.console import open_output
     from provision.cluster.replace import replace
 
+    settings(ctx).refuse_loss()
     with open_output(ctx) as output:
         replace(
             settings(ctx).workspace,
             settings(ctx).cluster,
             node,
             output=output,
-            approve=lambda data: _confirm_loss(data, yes=yes),
             force=force,
             wait=timeout,
             release=release,
+            consent=consent(yes=yes, delete_volumes=delete_volumes),
+            copy=not no_copy,
         )
-
-
-def _confirm_loss(data: Sequence[str], *, yes: bool) -> None:
-    """Ask for confirmation after listing the data that the command deletes."""
-    for line in () if yes else data:
-        click.echo(f"will be deleted: {line}")
-    confirm("Continue?", yes=yes)

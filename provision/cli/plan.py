@@ -101,6 +101,8 @@ def command(
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
     result = plan(settings(ctx).workspace, name, request, **arguments)
+    if result.reduces:
+        settings(ctx).refuse_loss()
     if as_json:
         click.echo(json.dumps(_document(name, result), indent=2))
     else:

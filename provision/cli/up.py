@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -15,6 +14,7 @@ from provision.cli.plan import show, up_arguments, up_options
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
+    from provision.cluster.plan import Plan
     from provision.cluster.up import Up
 
 
@@ -43,6 +43,11 @@ def command(
     from provision.cluster.up import up
 
     name = settings(ctx).cluster
+
+    def approve(plan: Plan) -> None:
+        settings(ctx).refuse_loss()
+        show(name, plan)
+
     with open_output(ctx) as output:
         request, arguments = up_arguments(ctx, options)
         result = up(
@@ -52,7 +57,7 @@ def command(
             **arguments,
             output=output,
             baked=baked,
-            approve=partial(show, name),
+            approve=approve,
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,
         )

@@ -12,11 +12,20 @@ from typing import Any
 from provision import deprecation
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer, Node
-from provision.cluster import consul_tls, docker_tls, old_up, preflight, servers, versions
+from provision.cluster import (
+    consul_tls,
+    docker_tls,
+    old_up,
+    ownership,
+    preflight,
+    servers,
+    versions,
+)
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import create_missing, prepare, raise_failures
 from provision.cluster.driver_choice import remove_failed_attempt
 from provision.cluster.images.bake import with_baked_images
+from provision.cluster.nodes import volume_copy
 from provision.cluster.nodes.removal import reduce
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.phases import Phase, run_phases
@@ -217,15 +226,11 @@ def remove_nodes(context: UpContext, output: PhaseOutput) -> None:
     operation = Operation(
         present_cluster, context.sessions, lambda line: output.progress("", line), [output]
     )
+    names = {f"{verb}d": context.plan.nodes(verb) for verb in ("remove", "demote", "promote")}
     with convert_no_answer():
-        reduce(operation, context.plan, wait=context.wait)
+        reduce(operation, **names, wait=context.wait)
     context.cluster.endpoints = present_cluster.endpoints
-    counts = {
-        "removed": len(context.plan.nodes("remove")),
-        "demoted": len(context.plan.nodes("demote")),
-        "promoted": len(context.plan.nodes("promote")),
-    }
-    output.result = ", ".join(f"{count} {verb}" for verb, count in counts.items() if count)
+    output.result = ", ".join(f"{len(nodes)} {verb}" for verb, nodes in names.items() if nodes)
 
 
 def prepare_image(context: UpContext, output: PhaseOutput) -> None:
@@ -279,6 +284,7 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
         )
     if context.survey.silent:  # Machines that were stopped can be surveyed only now.
         refuse(context.cluster, look(context.cluster, context.sessions))
+    ownership.require_owner(context.cluster, context.sessions)
     preflight.warn(context.cluster.store, view, output.progress)
 
 
@@ -292,6 +298,7 @@ def install(context: UpContext, output: PhaseOutput) -> None:
     )
     variables = {"docker_warn_of_fallback": False, **context.cluster.variables}
     configure(operation, "install", variables=variables, wait=context.wait)
+    volume_copy.put_back(operation)
     for line in versions.finish(context.cluster, context.sessions):
         output.progress("", f"warning: {line}")
     names = list(context.cluster.endpoints)

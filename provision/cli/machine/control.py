@@ -9,7 +9,7 @@ from __future__ import annotations
 import click
 
 from provision.cli.console import open_output
-from provision.cli.context import common_options
+from provision.cli.context import common_options, settings
 from provision.cli.machine import find_machines, names_argument
 from provision.cli.operation import confirm, consent, delete_volumes_option
 from provision.cli.output import progress
@@ -75,8 +75,10 @@ def rm(
         raise UsageError(
             "the name of the machine is missing", hint="run `provision machine ls` to list machines"
         )
+    machines = find_machines(ctx, names)
+    settings(ctx).refuse_loss(machines)
     answers = consent(yes=yes or force, delete_volumes=delete_volumes)
-    remove_all(find_machines(ctx, names), force=force, consent=answers, progress=progress)
+    remove_all(machines, force=force, consent=answers, progress=progress)
 
 
 @click.command("provision")

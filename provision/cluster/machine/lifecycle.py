@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import ExitStack
 
-from provision.cluster import docker_tls, servers
+from provision.cluster import docker_tls, ownership, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, raise_failures
 from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
+from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.removal import forget
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
@@ -80,7 +81,7 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
         MachineError: some machines did not stop. The others are stopped.
     """
     for group in by_cluster(machines):
-        with open_for_change(group) as cluster:
+        with open_for_change(group, machines_only=True) as cluster:
 
             def power_off(name: str, cluster: Cluster = cluster) -> None:
                 cluster.driver.stop(cluster.spec, name, kill=kill)
@@ -112,7 +113,9 @@ def remove_all(
     """
     groups = by_cluster(machines)
     with ExitStack() as locks:
-        clusters = [locks.enter_context(open_for_change(group)) for group in groups]
+        clusters = [
+            locks.enter_context(open_for_change(group, machines_only=True)) for group in groups
+        ]
         plan: list[Effect] = []
         for cluster, group in zip(clusters, groups, strict=True):
             plan += _plan_removal(cluster, [machine.name for machine in group], force=force)
@@ -140,10 +143,13 @@ def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> lis
                 "or `provision machine rm -f` to remove only the machine",
             )
     destroyed = [name for name in names if name not in servers.names(cluster)]
-    return of_removal(survey, destroyed, force=force)
+    return of_removal(survey, destroyed, force=force) + saved_volumes.of_removal(
+        cluster.store, names
+    )
 
 
 def _remove(cluster: Cluster, name: str, *, force: bool, progress: Progress) -> None:
+    ownership.release_server(cluster, name, progress)
     try:
         cluster.driver.destroy(cluster.spec, name)
     except ProvisionError as error:

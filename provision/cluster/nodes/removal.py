@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from provision.access.view import Node
-from provision.cluster import consul_tls, docker_tls, servers
+from provision.cluster import consul_tls, docker_tls, ownership, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.docker_context import remove_context
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
+from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
-from provision.cluster.plan import Plan
 from provision.cluster.survey import effects
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look_at_machines
@@ -22,8 +22,15 @@ from provision.errors import UsageError
 from provision.machines.driver import MachineState
 
 
-def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> None:
-    """Promote, demote and remove nodes according to a plan, one at a time.
+def reduce(
+    operation: Operation,
+    *,
+    promoted: Sequence[str],
+    demoted: Sequence[str],
+    removed: Sequence[str],
+    wait: float = DRAIN_TIMEOUT,
+) -> None:
+    """Promote, demote and remove nodes one at a time. The caller has asked for approval.
 
     The state is saved after each node, so that the same command continues after an interruption.
 
@@ -34,12 +41,12 @@ def reduce(operation: Operation, plan: Plan, *, wait: float = DRAIN_TIMEOUT) -> 
         UsageError: a quorum would be lost, or a running node does not answer.
         MachineError: a step failed.
     """
-    for name in plan.nodes("promote"):
+    for name in promoted:
         promote(operation, operation.cluster.node(name))
-    leader = cluster_state(operation).leader if plan.nodes("demote") or plan.nodes("remove") else ""
-    for name in sorted(plan.nodes("demote"), key=lambda name: name == leader):
+    leader = cluster_state(operation).leader if demoted or removed else ""
+    for name in sorted(demoted, key=lambda name: name == leader):
         demote(operation, operation.cluster.node(name), force=True)
-    leaving = [operation.cluster.node(name) for name in plan.nodes("remove")]
+    leaving = [operation.cluster.node(name) for name in removed]
     leaving.sort(key=lambda node: (node.swarm == "manager", node.name == leader))
     for node in leaving:
         remove_from_clusters(operation, node, force=False, force_cost=True, wait=wait)
@@ -89,7 +96,8 @@ def _ask(operation: Operation, node: Node, consent: Consent, *, force: bool) -> 
     survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names)
     effects.refuse_stranded(survey, names)
     consent.ask(
-        effects.of_removal(survey, names, kept=servers.names(cluster), force=force),
+        effects.of_removal(survey, names, kept=servers.names(cluster), force=force)
+        + saved_volumes.of_removal(cluster.store, names),
         f"Remove {node.name} from the cluster? The server keeps its software and its volumes."
         if node.name in servers.names(cluster)
         else f"Remove {node.name}, and destroy its machine?",
@@ -98,6 +106,9 @@ def _ask(operation: Operation, node: Node, consent: Consent, *, force: bool) -> 
 
 def _destroy(operation: Operation, node: Node) -> None:
     cluster = operation.cluster
+    ownership.release_server(
+        cluster, node.name, lambda name, line: operation.progress(f"{name}: {line}")
+    )
     cluster.driver.destroy(cluster.spec, node.name)
     forget(cluster, node.name)
     cluster.endpoints.pop(node.name, None)
@@ -137,6 +148,7 @@ def forget(cluster: Cluster, machine: str) -> None:
     """Remove the local files for a node, such as its certificates and variables."""
     forget_certificates(cluster, machine)
     host_vars(cluster.store, machine).unlink(missing_ok=True)
+    saved_volumes.discard(cluster.store, machine)
 
 
 def forget_certificates(cluster: Cluster, machine: str) -> None:

@@ -52,7 +52,7 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
 
 def mounted_paths(survey: Survey, node: NodeSurvey) -> list[str]:
     """Return the paths of a node to which its containers or the swarm's services may write."""
-    users = [*node.containers, *_services_for(survey, node)]
+    users: list[Container | Service] = [*node.containers, *_services_for(survey, node)]
     return sorted({path for user in users for path in user.binds if may_hold_data(path)})
 
 
