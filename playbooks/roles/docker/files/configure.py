@@ -183,7 +183,7 @@ def release(request):
             texts[DAEMON_JSON] = original
     if texts:
         problems = list(conflicts.storage(node, own))
-        if problems:
+        if problems and request["restart"]:
             raise Failure(" ".join(problems))
         node_files.remember({RECORD: None, DAEMON_JSON: node.text, **texts})
         _replace(_in_safe_order(texts))

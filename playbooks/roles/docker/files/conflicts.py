@@ -7,6 +7,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 
 import daemon_json
 import engine_unit
@@ -153,12 +154,13 @@ def storage(node, merged):
     if not _has_data(old_root):
         return
     # With userns-remap, Docker uses a folder inside of data-root.
-    old_path = os.path.realpath(ROOT + old_root)
-    is_same = os.path.realpath(ROOT + new_root) in (old_path, os.path.dirname(old_path))
-    if not is_same and not _has_data(new_root) and node.flags is not None:
+    old_root = re.sub(r"/\d+\.\d+$", "", old_root)
+    is_same = os.path.realpath(ROOT + new_root) == os.path.realpath(ROOT + old_root)
+    is_copied = new_root != _data_root(node, node.settings) and _has_data(new_root)
+    if not is_same and not is_copied and node.flags is not None:
         yield (
-            f"Docker has its data in {old_root}, and would restart with the empty data-root "
-            f"{new_root}. Copy the data there first, or set data-root to {old_root}."
+            f"Docker has its data in {old_root}, and would restart with the data-root {new_root}. "
+            f"Set data-root to {old_root}, or move the data and restart Docker yourself."
         )
     for path in daemon_json.STORAGE[1:]:
         is_in_use = path == ("storage-driver",) and new.get(path) in (None, info.get("Driver"))
