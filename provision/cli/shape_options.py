@@ -136,9 +136,6 @@ def request_from(options: Mapping[str, Any], project: ProjectFile) -> ClusterReq
     return ClusterRequest(**values, named=read_servers(servers) if servers else ())
 
 
-shape_from = request_from
-
-
 def pairs(texts: Sequence[str], option: str) -> dict[str, str]:
     """Return an option's NAME=VALUE arguments as a mapping."""
     for text in texts:

@@ -1,6 +1,6 @@
 """Create and operate clusters. Most modules implement the command of the same name.
 
-``shape`` describes a cluster, ``cluster`` opens its saved state, and ``operation`` is the base of
-commands that work on its nodes. ``consul``, ``swarm``, ``machine`` and ``nodes`` contain these
-commands.
+``declaration`` is the model of a cluster, ``request`` changes it, and ``cluster`` opens its saved
+state. ``operation`` is the base of commands that work on its nodes, which are in ``consul``,
+``swarm``, ``machine`` and ``nodes``.
 """

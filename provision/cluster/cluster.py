@@ -210,8 +210,6 @@ class Cluster:
         self.store.write_ssh_config(self.endpoints)
         self.store.write_secrets(with_new_secrets(self.store.read_secrets()))
         autolock = self.declaration.autolock
-        switches = {} if autolock is None else {"swarm_autolock": autolock}
-        switches |= {} if self.has_consul else {"consul_enabled": False}
         self.store.write_inventory(
             inventory_text(
                 self.name,
@@ -219,8 +217,9 @@ class Cluster:
                 self.nodes,
                 self.endpoints,
                 self.store.known_hosts,
-                switches,
-                {node.name: node.labels for node in self.declaration.nodes if node.labels},
+                variables={} if self.has_consul else {"consul_enabled": False},
+                labels={node.name: node.labels for node in self.declaration.nodes if node.labels},
+                switches={} if autolock is None else {"swarm_autolock": autolock},
             )
         )
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import Declaration
-from provision.cluster.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import INCOMPLETE
 from provision.machines.registry import choose_driver, get_driver
@@ -31,7 +30,7 @@ class DriverChoice:
 def select_driver(
     store: ClusterStore,
     state: ClusterState | None,
-    declaration: Declaration | Shape,
+    declaration: Declaration,
     driver: str | None,
     options: Mapping[str, str],
 ) -> DriverChoice:
@@ -44,8 +43,6 @@ def select_driver(
     Raises:
         UsageError: another driver has created machines, or no driver works.
     """
-    if isinstance(declaration, Shape):
-        declaration = declaration.declaration(store.name)
     requested = None if driver == "auto" else driver
     if state is None or (state.driver == "static" and not state.machines):
         return DriverChoice(*_new_driver(declaration, requested, options))

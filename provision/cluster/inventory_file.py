@@ -23,12 +23,14 @@ def inventory_text(
     known_hosts: Path,
     variables: Mapping[str, Any] | None = None,
     labels: Mapping[str, Mapping[str, str]] | None = None,
+    switches: Mapping[str, Any] | None = None,
 ) -> str:
     """Return the inventory in YAML, with a group per role and connection variables per host.
 
     Parameters:
         variables: additional variables of all hosts.
         labels: the labels in the swarm, by node name.
+        switches: variables that each host gets as its own, so that they override ``group_vars``.
     """
     labels = labels or {}
     groups = {
@@ -47,6 +49,7 @@ def inventory_text(
             },
             "hosts": {
                 node.name: _host_vars(node, endpoints[node.name], known_hosts)
+                | dict(switches or {})
                 | ({"swarm_node_labels": dict(labels[node.name])} if node.name in labels else {})
                 for node in nodes
             },

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError, did_you_mean
 from provision.machines.driver import Endpoint, Machine, MachineState
@@ -49,14 +50,16 @@ def by_cluster(machines: Sequence[ClusterMachine]) -> list[list[ClusterMachine]]
 
 
 @contextmanager
-def open_for_change(machines: Sequence[ClusterMachine]) -> Iterator[Cluster]:
-    """Lock the cluster of the machines, and read its state again.
+def open_for_change(
+    machines: Sequence[ClusterMachine], *, machines_only: bool = False
+) -> Iterator[Cluster]:
+    """Lock the cluster of the machines, and read its state again. See ``open_owned``.
 
     Raises:
         UsageError: another process has locked the cluster, or has removed one of the machines.
     """
     store = machines[0].cluster.store
-    with Cluster.open_for_change(store.root, store.name) as cluster:
+    with ownership.open_owned(store.root, store.name, machines_only=machines_only) as cluster:
         for machine in machines:
             if machine.name not in cluster.endpoints:
                 raise UsageError(

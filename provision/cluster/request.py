@@ -188,8 +188,8 @@ def _numbered_nodes(
         count = len(known) if present or request.named else DEFAULT_NODES
     if count < 0:
         raise impossible_node_count(count)
-    numbers = list(known)[:count] if existing or request.nodes is None else []
-    free_numbers = (number for number in itertools.count(1) if number not in known or not existing)
+    numbers = list(known)[:count]
+    free_numbers = (number for number in itertools.count(1) if number not in known)
     numbers += itertools.islice(free_numbers, count - len(numbers))
 
     def node(number: int) -> DeclaredNode:
@@ -225,11 +225,10 @@ def _with_releases(
             f"the cluster has no {cluster}-node-{min(unknown)}",
             hint=f"use one of: {', '.join(node.name for node in numbered)}",
         )
-    running = {
-        node.index: node.image or existing.defaults.image or DEFAULT_RELEASE
-        for node in (existing.numbered if existing else ())
-        if existing
-    }
+    running: dict[int, str] = {}
+    if existing is not None:
+        default = existing.defaults.image or DEFAULT_RELEASE
+        running = {node.index: node.image or default for node in existing.numbered}
     for number, wanted in codenames.items():
         if running.get(number, wanted) != wanted:
             raise UsageError(
@@ -307,7 +306,7 @@ def _managers(
     if count is not None and count > len(names):
         raise too_many_managers(count, len(names))
     # Without machines, the roles of an attempt count only while its nodes stay the same.
-    if present is None or not (existing or (request.nodes is None and names == present.names)):
+    if present is None or (existing is None and names != present.names):
         return names[: count or default_managers(len(names))]
     if count is None:
         count = min(len(present.managers), len(names))

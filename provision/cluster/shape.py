@@ -17,6 +17,7 @@ from provision.cluster.declaration import MIN_MEMORY as MIN_MEMORY
 from provision.cluster.declaration import Declaration, DeclaredNode, impossible_node_count
 from provision.cluster.request import DEFAULT_NODES, ClusterRequest, apply, too_many_managers
 from provision.cluster.request import default_managers as default_managers
+from provision.errors import UsageError
 from provision.machines.driver import MachineSpec
 from provision.machines.old_shape import to_declaration, to_shape
 from provision.machines.releases import is_codename
@@ -74,6 +75,8 @@ class Shape:
         object.__setattr__(self, "releases", releases)
         if self.nodes < (0 if self.named else 1):
             raise impossible_node_count(self.nodes)
+        if self.managers < 1:
+            raise UsageError("a cluster needs a manager", hint="set managers to at least 1")
         if self.managers > self.total:
             raise too_many_managers(self.managers, self.total)
         self.declaration(_ANY_CLUSTER)

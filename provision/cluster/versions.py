@@ -62,7 +62,7 @@ def prepare(cluster: Cluster, sessions: Sessions, *, skip: Collection[str] = ())
     _write(cluster.store, record)
     declared = _declared(cluster)
     requested = _text(declared, "consul_version")
-    if not requested or not cluster.shape.has_consul:
+    if not requested or not cluster.has_consul:
         return
     require_valid(requested)
     consul = record.get(CONSUL)
@@ -153,7 +153,7 @@ def warnings(cluster: Cluster) -> list[str]:
     """Return a warning for each program that is Debian's package because a download failed."""
     record, lines = read(cluster.store), []
     consul = record.get(CONSUL) or {}
-    if consul.get("fallback") and cluster.shape.has_consul:
+    if consul.get("fallback") and cluster.has_consul:
         lines.append(
             f"Consul {consul['version']} is Debian's package, which lacks later security fixes, "
             f"because {consul['fallback']}; run `provision up -e consul_version=VERSION` before "

@@ -9,7 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 _SIZE = {"cpus": 2, "memory": 2048, "disk": None, "image": None}
-_MACHINE = {"name": "", "index": 0, "driver": None, **_SIZE, "options": {}, "tls_sans": []}
+_MACHINE: dict[str, Any] = {**_SIZE, "options": {}, "tls_sans": []}
+_NAMED = ("name", "index", "driver", *_MACHINE)
 _SETTINGS = {"subnet": None, "insecure_consul": False, "drain_managers": False, "autolock": None}
 _LISTS = {"nodes", "numbers", "named", "managers", "leaders", "releases", "availability", "labels"}
 _LAST_NUMBER = 100
@@ -32,6 +33,7 @@ def to_declaration(shape: Mapping[str, Any], cluster: str) -> dict[str, Any]:
             **defaults,
             "name": f"{cluster}-node-{number}",
             "index": number,
+            "driver": None,
             "image": releases.get(number, defaults["image"]),
         }
         for number in shape.get("numbers") or range(1, shape.get("nodes", 3) + 1)
@@ -61,7 +63,7 @@ def to_shape(declaration: Mapping[str, Any]) -> dict[str, Any]:
         **{name: declaration[name] for name in _SETTINGS},
         "nodes": len(numbers),
         "numbers": [] if numbers == list(range(1, len(numbers) + 1)) else numbers,
-        "named": [{name: node[name] for name in _MACHINE} for node in named],
+        "named": [{name: node[name] for name in _NAMED} for node in named],
         "managers": len(leaders),
         "leaders": [] if leaders == indexes[: len(leaders)] else leaders,
         "releases": {

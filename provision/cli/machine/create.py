@@ -134,11 +134,13 @@ def create(ctx: click.Context, /, **options: Any) -> None:
       provision machine create --driver static --ip 192.0.2.10 db-1
     """
     from provision.cli.console import open_output
+    from provision.cli.other_project import admit_machine
     from provision.cluster.machine.create import create
     from provision.cluster.machine_lookup import OWN_CLUSTER
 
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER
+    admit_machine(common, cluster)
     with open_output(ctx) as output:
         # Other commands use the cluster of single machines only if it is named.
         output.with_cluster = Settings(named=cluster).with_cluster

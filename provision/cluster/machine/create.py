@@ -10,16 +10,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import docker_tls, versions
+from provision.cluster import docker_tls, ownership, versions
 from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.creation import create_missing, prepare
 from provision.cluster.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.playbooks import run_playbooks
 from provision.cluster.project_links import linked
 from provision.cluster.request import absolute_image, is_same_image
 from provision.cluster.servers import require_free
+from provision.cluster.swarm.restart import configure, operation_on
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import MachineSpec, Progress
@@ -82,6 +82,7 @@ def create(
     with store.lock(), linked(store):
         cluster = _cluster_with(store, machine, progress)
         specs = [cluster.declaration.node(machine.name).spec()]
+        ownership.require_adoptable(cluster)
         prepare(cluster, specs, progress)
         if cluster.endpoints and versions.CONSUL not in versions.read(store):
             with SessionPool() as sessions:
@@ -90,18 +91,18 @@ def create(
             cluster, specs, machine.engine, progress=progress, subscribers=subscribers
         )
         create_missing(cluster, specs, progress)
+        with SessionPool() as sessions:
+            ownership.require_owner(cluster, sessions)
         docker_tls.ensure(cluster)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
         cluster_machine = ClusterMachine(cluster, machine.name)
-        is_renamed = cluster_machine.driver == "static" and machine.rename
-        playbooks = ["hostname", "docker"] if is_renamed else ["docker"]
-        variables = {"docker_warn_of_fallback": False}
-        run_playbooks(
-            cluster, playbooks, subscribers=subscribers, limit=[machine.name], variables=variables
-        )
-        with SessionPool() as sessions:
-            for line in versions.finish(cluster, sessions, only=[machine.name]):
+        with operation_on(cluster, progress, subscribers) as operation:
+            if cluster_machine.driver == "static" and machine.rename:
+                operation.play("hostname", limit=[machine.name])
+            variables = {"docker_warn_of_fallback": False}
+            configure(operation, "docker", [machine.name], variables=variables)
+            for line in versions.finish(cluster, operation.sessions, only=[machine.name]):
                 progress("", f"warning: {line}")
     return cluster_machine
 

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.cluster import consul_tls
-from provision.cluster.bootstrap import PARTS
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
 from provision.errors import MachineError, UsageError
+from provision.verify.checks import consul, swarm
 
 
 def promote(operation: Operation, node: Node) -> None:
@@ -72,12 +72,7 @@ def converge(operation: Operation, parts: list[str]) -> None:
     """Run the playbooks of parts, such as ``swarm``, and wait until their checks pass."""
     for part in parts:
         operation.play(part)
-        operation.settle(PARTS[part](operation.view))
-
-
-def index_of(operation: Operation, node: Node) -> int:
-    """Return the index of a node's machine."""
-    return operation.cluster.declaration.node(node.name).index
+        operation.settle(consul.checks(operation.view.consul) if part == "consul" else swarm.CHECKS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,8 +96,8 @@ class ClusterState:
     @property
     def quorums(self) -> list[Quorum]:
         """Return the existing raft groups."""
-        swarm = [] if self.members is None else [swarm_departure.quorum(self.members)]
-        return [*swarm, *([] if self.consul is None else [self.consul])]
+        managers = [] if self.members is None else [swarm_departure.quorum(self.members)]
+        return [*managers, *([] if self.consul is None else [self.consul])]
 
     @property
     def leader(self) -> str:

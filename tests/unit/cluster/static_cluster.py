@@ -23,7 +23,7 @@ def static_cluster(
     """Create, save and return a cluster with the given endpoints."""
     cluster = Cluster(
         store=ClusterStore(folder, name),
-        shape=shape or Shape(nodes=1, managers=1),
+        declaration=(shape or Shape(nodes=1, managers=1)).declaration(name),
         driver=get_driver("static", {}),
         driver_options={},
         subnet=subnet,

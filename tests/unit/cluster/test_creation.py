@@ -73,7 +73,11 @@ def test_a_refused_option_leaves_an_existing_cluster_as_it_was(
     files = [cluster.store.state_file, cluster.store.inventory, cluster.store.ssh_config]
     before = [path.read_text() for path in files]
     shape = Shape(nodes=3, managers=3, image="nope:1", subnet="10.0.0.0/33")
-    prepare_and_expect_error(dataclasses.replace(cluster, shape=shape, driver=FailingDriver(error)))
+    prepare_and_expect_error(
+        dataclasses.replace(
+            cluster, declaration=shape.declaration("lab"), driver=FailingDriver(error)
+        )
+    )
     assert [path.read_text() for path in files] == before
 
 

@@ -9,12 +9,13 @@ import pytest
 
 from provision.cli.app import run
 from provision.cli.context import settings
-from provision.cli.shape_options import shape_from
+from provision.cli.shape_options import request_from
 from provision.cli.up import command as up
 from provision.cluster import playbooks
-from provision.cluster.cluster import Cluster, declared_shape
-from provision.cluster.project_file import FILE, read_project_file
+from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.shape import Shape
+from provision.cluster.survey.variables import declared_variables
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.runner.events import Event, HostFinished
@@ -41,8 +42,9 @@ def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> 
     def nodes(*arguments: str) -> int:
         with up.make_context("up", list(arguments)) as context:
             options = {key: context.params[key] for key in ("nodes", "servers", "node_releases")}
-            shape = shape_from(options, settings(context).project)
-        return declared_shape(ClusterStore(Path.cwd(), "swarm").read(), shape, "swarm").nodes
+            request = request_from(options, settings(context).project)
+        store = ClusterStore(Path.cwd(), "swarm")
+        return len(requested_declaration(store, store.read(), request).nodes)
 
     assert nodes() == 3
     create(Shape(nodes=4))
@@ -52,6 +54,33 @@ def test_an_option_wins_over_the_file_the_remembered_value_and_the_default() -> 
     assert nodes("--nodes", "6") == 6
     Path(FILE).write_text("")
     assert nodes() == 4
+
+
+@pytest.mark.parametrize("is_in_folder", [True, False])
+def test_no_autolock_wins_over_the_variable_in_the_file_and_the_remembered_one(
+    is_in_folder: bool,
+) -> None:
+    cluster = create(Shape(nodes=1, managers=1))
+    ProjectFile(variables={"swarm_autolock": True}).store_variables(cluster.store)
+    if is_in_folder:
+        Path(FILE).write_text("variables: {swarm_autolock: true}")
+    project = read_project_file(Path.cwd())
+    assert request_from({"autolock": None}, project).autolock is (is_in_folder or None)
+
+    request = request_from({"autolock": False}, project)
+    with cluster.store.lock():
+        cluster.declaration = requested_declaration(cluster.store, cluster.store.read(), request)
+        cluster.save()
+    cluster.use_settings(project, {})
+    assert declared_variables(cluster, "swarm-node-1")["swarm_autolock"] is False
+
+
+def test_secure_consul_wins_over_the_variable_in_the_file() -> None:
+    Path(FILE).write_text("variables: {consul_secure: false}")
+    project = read_project_file(Path.cwd())
+    assert request_from({"insecure_consul": None}, project).insecure_consul is True
+    assert request_from({"insecure_consul": False}, project).insecure_consul is False
+    assert "consul_secure" not in project.variables
 
 
 def test_extra_variables_win_over_the_file_remembered_values_own_files_and_defaults(

@@ -9,11 +9,12 @@ import pytest
 
 from provision.cluster import consul_tls, docker_tls
 from provision.cluster.bootstrap import bootstrap
-from provision.cluster.cluster import Cluster, declared_shape
-from provision.cluster.down import leaving_commands
+from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.drills.run import DRILLS, run_drills
+from provision.cluster.former_servers import leaving_commands
 from provision.cluster.grants import Grants
 from provision.cluster.project_file import FILE, read_project_file
+from provision.cluster.request import ClusterRequest
 from provision.cluster.shape import Shape
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import export
@@ -67,8 +68,8 @@ def test_the_state_has_the_same_layout_as_with_consul(cluster: Cluster, tmp_path
 def test_the_declaration_stays_until_an_option_changes_it(cluster: Cluster) -> None:
     store = Cluster.open(cluster.store.root, "lab").store
     for value, expected in ((None, False), (True, True)):
-        shape = declared_shape(store.read(), {"nodes": 3, "has_consul": value}, "lab", store=store)
-        assert shape.has_consul is expected
+        request = ClusterRequest(nodes=3, has_consul=value)
+        assert requested_declaration(store, store.read(), request).has_consul is expected
 
 
 def test_the_inventory_has_no_consul_agents_and_no_certificates_are_issued(
