@@ -171,16 +171,18 @@ def backup(ctx: click.Context, /, file: Path) -> None:
 def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     """Replace Consul's state with a snapshot.
 
-    Everything written since the snapshot is lost. FILE can come from another cluster. In that case,
+    The command shows when and where the snapshot was taken, and saves the current state in the
+    cluster's directory before it replaces it. FILE can come from another cluster. In that case,
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
-    from provision.cluster.consul.backup import inspect
+    from provision.cluster.consul.backup import describe
     from provision.cluster.consul.backup import restore as restore_snapshot
     from provision.cluster.operation import ConsulOperation
 
+    settings(ctx).refuse_loss()
     name = settings(ctx).cluster
     with open_operation(ctx, ConsulOperation) as operation:
-        click.echo(inspect(operation.cluster, file).strip())
+        click.echo("\n".join(describe(operation, file)))
         confirm(f"Replace the whole Consul state of cluster '{name}' with this?", yes=yes)
         restore_snapshot(operation, file)
     click.echo(f"restored {file} to cluster {name}")

@@ -5,18 +5,21 @@ https://developer.hashicorp.com/consul/api-docs/snapshot
 
 from __future__ import annotations
 
+import shlex
 import subprocess
-import time
 from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.access import find, ssh
+from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
+from provision.waiting import attempts
 from provision.whole_file import replacing
 
 _URL = f"{consul_api.API}/v1/snapshot"
@@ -65,6 +68,16 @@ def save(cluster: Cluster, file: Path) -> str:
         return _save_once(cluster, server, temporary)
 
 
+def new_file(cluster: Cluster) -> Path:
+    """Return an unused path in the cluster's directory, for a snapshot before a risky change."""
+    folder, name = cluster.store.directory / "backups", f"consul-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
+    file, number = folder / f"{name}.snap", 1
+    while file.exists():
+        number += 1
+        file = folder / f"{name}-{number}.snap"
+    return file
+
+
 def _save_once(cluster: Cluster, server: Node, file: Path) -> str:
     """Save one snapshot, and return the output of `consul snapshot inspect`."""
     with file.open("wb") as snapshot:
@@ -86,8 +99,23 @@ def inspect(cluster: Cluster, file: Path) -> str:
     return _run(cluster, find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
+def describe(operation: ConsulOperation, file: Path) -> list[str]:
+    """Return the output of ``inspect``, followed by the date and the origin of a snapshot.
+
+    Raises:
+        UsageError: the file cannot be read.
+        MachineError: the file is not a complete snapshot, or Consul has no leader.
+    """
+    cluster, origin = operation.cluster, origin_of(file)
+    lines = inspect(cluster, file).strip().splitlines()
+    operation.require([consul.leader])
+    path, action = "/v1/operator/raft/configuration", "list Consul's raft peers"
+    peers = consul_api.json(operation.view, find(cluster, None), path, action=action)["Servers"]
+    return [*lines, *origin.lines(cluster.name, [peer["ID"] for peer in peers])]
+
+
 def restore(operation: ConsulOperation, file: Path) -> None:
-    """Replace Consul's state with that of a snapshot.
+    """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
 
     If the snapshot is from another cluster, this cluster's tokens are added to it.
 
@@ -100,6 +128,17 @@ def restore(operation: ConsulOperation, file: Path) -> None:
     inspect(cluster, file)
     operation.require([consul.leader, consul.autopilot])
     server = find(cluster, None)
+    previous = new_file(cluster)
+    try:
+        save(cluster, previous)
+    except MachineError as error:
+        raise MachineError(
+            f"cannot save Consul's current state, so nothing was restored: {error.message}",
+            host=server.name,
+            hint="run `provision status` to see why, then run the same command again",
+        ) from error
+    undo = shlex.join(["provision", "--cluster", cluster.name, "consul", "restore", str(previous)])
+    operation.progress(f"saved the current state; to go back, run `{undo}`")
     _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
     operation.progress("restored the snapshot; updating tokens and agents")
     is_foreign = cluster.consul is not None and not _knows_token(operation, server)
@@ -127,14 +166,11 @@ def _create_management_token(operation: ConsulOperation, server: Node) -> None:
     for candidate in view.servers:
         if f"{candidate.address}:8300" == address:
             operation.run(candidate, "systemctl restart consul")
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while not _knows_token(operation, server):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                "Consul does not accept the cluster's management token after the restore",
-                hint="run `journalctl -u consul` on the servers to see why",
-            )
-        time.sleep(0.5)
+    if not any(_knows_token(operation, server) for _ in attempts(SETTLE_TIMEOUT)):
+        raise MachineError(
+            "Consul does not accept the cluster's management token after the restore",
+            hint="run `journalctl -u consul` on the servers to see why",
+        )
 
 
 def _curl_header(cluster: Cluster) -> bytes:

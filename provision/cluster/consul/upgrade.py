@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-import time
 from collections.abc import Mapping
-from datetime import UTC, datetime
 
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster import versions as record
@@ -17,6 +15,7 @@ from provision.cluster.upgrade_path import numbers, require_supported, require_v
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.verify.checks.versions import consul_version
+from provision.waiting import attempts
 
 _STAGED_PROGRAM = "/usr/local/lib/consul-file/consul"
 """The program in the role's consul_staging_directory."""
@@ -70,8 +69,7 @@ def upgrade(operation: ConsulOperation, variables: Mapping[str, object]) -> dict
     if not nodes:
         operation.progress(f"all nodes already run {requested}")
         return old_versions
-    time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
-    snapshot = operation.cluster.store.directory / "backups" / f"consul-{time_of_backup}.snap"
+    snapshot = backup.new_file(operation.cluster)
     backup.save(operation.cluster, snapshot)
     operation.progress(f"saved a snapshot in {snapshot}")
     for node in nodes:
@@ -125,21 +123,20 @@ def _wait_until_caught_up(view: ClusterView, node: Node) -> None:
     """
     source = next((server for server in view.servers if server != node), node)
     target_index = max(_indexes(view, source).values(), default=0)
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while (
-        (error := _version_error(view, node))
-        or consul.autopilot.findings(view)
-        or (node.consul == "server" and _indexes(view, source).get(node.name, 0) < target_index)
-    ):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                error
-                or f"Consul has not caught up with the other servers after {SETTLE_TIMEOUT:g} s",
-                host=node.name,
-                hint=f"run `provision ssh {node.name} journalctl -u consul` to see why; the "
-                "remaining nodes still run the old version",
-            )
-        time.sleep(0.5)
+    error = ""
+    for _ in attempts(SETTLE_TIMEOUT):
+        if not (
+            (error := _version_error(view, node))
+            or consul.autopilot.findings(view)
+            or (node.consul == "server" and _indexes(view, source).get(node.name, 0) < target_index)
+        ):
+            return
+    raise MachineError(
+        error or f"Consul has not caught up with the other servers after {SETTLE_TIMEOUT:g} s",
+        host=node.name,
+        hint=f"run `provision ssh {node.name} journalctl -u consul` to see why; the remaining "
+        "nodes still run the old version",
+    )
 
 
 def _version_error(view: ClusterView, node: Node) -> str:

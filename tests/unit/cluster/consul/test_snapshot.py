@@ -1,0 +1,34 @@
+"""The date and the origin of Consul's snapshots."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from provision.cluster.consul.snapshot import origin_of
+from provision.errors import MachineError
+from tests.stored.recordings import DATA
+
+
+@pytest.mark.parametrize("file", sorted(DATA.glob("*/consul.snap")), ids=lambda f: f.parent.name)
+def test_a_snapshot_of_each_release_tells_its_origin(file: Path) -> None:
+    origin = origin_of(file)
+    assert origin.taken.year >= 2026
+    assert list(origin.servers.values()) == ["10.213.77.11"]
+    assert [name.endswith("-node-1") for name in origin.nodes] == [True]
+    assert "this cluster, lab" in origin.lines("lab", list(origin.servers))[1]
+    assert "ANOTHER CLUSTER" in origin.lines("lab", ["another-id"])[1]
+
+
+def test_a_backup_of_a_swarm_is_named_as_such() -> None:
+    with pytest.raises(MachineError, match="is a backup of a swarm"):
+        origin_of(DATA / "ba4b41a" / "swarm.tar.gz")
+
+
+@pytest.mark.parametrize("length", [0, 5, 200, 1000])
+def test_a_truncated_snapshot_is_refused(tmp_path: Path, length: int) -> None:
+    file = tmp_path / "short.snap"
+    file.write_bytes((DATA / "ba4b41a" / "consul.snap").read_bytes()[:length])
+    with pytest.raises(MachineError, match="is damaged, or is not a snapshot"):
+        origin_of(file)
