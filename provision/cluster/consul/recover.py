@@ -6,7 +6,6 @@ https://developer.hashicorp.com/consul/docs/manage/disaster-recovery
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -14,10 +13,13 @@ from provision.access.view import UNREACHABLE, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, data_directory
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
+from provision.waiting import attempts
 
-# A server keeps its raft log in raft.db (BoltDB) or in a write-ahead log in raft/wal/, which is
-# the default of current releases. Upgraded servers keep raft.db, so one cluster can have both.
-_READ_ID_SCRIPT = 'cat node-id; set -- raft/wal/*; test -f raft/raft.db || test -f "$1"'
+# A server that starts with an empty data directory creates an ID and an empty log at once. Only a
+# member's log or snapshots list its ID, whether the log is in raft.db or in raft/wal/.
+_READ_ID_SCRIPT = (
+    'id=$(cat node-id); test -n "$id"; grep -rqaF --exclude="peers.*" -e "$id" raft; echo "$id"'
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +43,7 @@ class Loss:
             lines.append(f"lost: an unknown number of writes that had not reached {survivor_names}")
             lines.append(
                 "a discarded server must not return with its old data, because it would form a "
-                "second cluster. Remove its machine or empty its data directory first"
+                "second cluster. Remove its machine, or move its data directory aside first"
             )
         return lines
 
@@ -96,14 +98,14 @@ def recover(operation: ConsulOperation, loss: Loss) -> None:
         operation.run(node, f"install -o consul -g consul -m 0600 /dev/stdin {path}", stdin=peers)
     for node, _ in loss.survivors:
         operation.run(node, "systemctl start --no-block consul")
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while not all(_accepts_writes(operation, node) for node, _ in loss.survivors):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                f"the servers have no leader after {SETTLE_TIMEOUT:g} s",
-                hint="run `journalctl -u consul` on the servers to see why",
-            )
-        time.sleep(0.5)
+    if not any(
+        all(_accepts_writes(operation, node) for node, _ in loss.survivors)
+        for _ in attempts(SETTLE_TIMEOUT)
+    ):
+        raise MachineError(
+            f"the servers have no leader after {SETTLE_TIMEOUT:g} s",
+            hint="run `journalctl -u consul` on the servers to see why",
+        )
     operation.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
 
 

@@ -150,11 +150,12 @@ def test_a_recovery_keeps_servers_with_either_kind_of_raft_log(
     cluster: Cluster, tmp_path: Path
 ) -> None:
     """Each server's data directory is a folder on this machine."""
-    logs = {1: "raft.db", 2: "wal/00000000000000000001-0000000000000000.wal", 3: "peers.info"}
+    logs = {1: "raft.db", 2: "wal/00000000000000000001-0000000000000000.wal", 3: "raft.db"}
     for number, log in logs.items():
         data = tmp_path / f"data {number}"
         (data / "raft" / "wal").mkdir(parents=True)
-        (data / "raft" / log).touch()
+        # The third server has started with an empty directory, and is in no raft configuration.
+        (data / "raft" / log).write_bytes(b"\0id-1\0id-2\0" if number < 3 else bytes(100))
         (data / "node-id").write_text(f"id-{number}")
         variables_file = cluster.store.directory / "host_vars" / f"lab-node-{number}.yml"
         cluster.store.write_file(variables_file, f"consul_data_dir: {data}")
