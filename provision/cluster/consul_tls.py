@@ -6,11 +6,10 @@ https://developer.hashicorp.com/consul/docs/secure/encryption/tls/mtls
 
 from __future__ import annotations
 
-import os
-import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
+from provision import whole_file
 from provision.cluster import certificates
 from provision.cluster.certificates import Pair
 from provision.cluster.cluster import Cluster
@@ -40,12 +39,12 @@ def ensure(cluster: Cluster, *, renew: bool = False) -> Sequence[str]:
     Returns:
         The names of the servers with a new certificate.
     """
-    if not cluster.shape.has_consul:
+    if not cluster.has_consul:
         return ()
     store = cluster.store
-    variables: dict[str, object] = {"consul_secure": not cluster.shape.insecure_consul}
+    variables: dict[str, object] = {"consul_secure": not cluster.declaration.insecure_consul}
     issued: Sequence[str] = ()
-    if not cluster.shape.insecure_consul:
+    if not cluster.declaration.insecure_consul:
         files = files_of(store)
         variables["consul_tls_files"] = str(files.directory)
         servers = {
@@ -132,15 +131,12 @@ def issue_for_inventory(folder: Path, sources: Sequence[str]) -> Sequence[str]:
 
 def _write_private(path: Path, text: str) -> None:
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    descriptor, temporary = tempfile.mkstemp(dir=path.parent)
-    with os.fdopen(descriptor, "w", encoding="ascii") as file:
-        file.write(text)
-    Path(temporary).replace(path)
+    whole_file.write(path, text)
 
 
 def expiries(cluster: Cluster) -> list[Expiry]:
     """Return when the CA, client and server certificates expire."""
-    if not cluster.shape.has_consul:
+    if not cluster.has_consul:
         return []
     files = files_of(cluster.store)
     paths_by_name = {"Consul's authority": files.authority, "Consul's client": files.client}

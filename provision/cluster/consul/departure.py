@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -11,6 +10,7 @@ from provision.cluster.operation import Operation, data_directory
 from provision.cluster.quorum import Quorum
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
+from provision.waiting import attempts
 
 REMOVAL_TIMEOUT = 90.0
 """Seconds to wait for the other nodes to drop their entries for a node that has left."""
@@ -64,20 +64,20 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool, disable: bool
     if is_reachable:
         _stop_agent(operation, node)
         operation.run(node, f"systemctl {'disable --now' if disable else 'stop'} --quiet consul")
-    deadline = time.monotonic() + REMOVAL_TIMEOUT
-    while entries := _remaining_entries(operation.view, server, node):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                f"Consul still has entries for {node.name}: "
-                f"{', '.join(entry.description for entry in entries)}",
-                hint="run the same command again to continue",
-            )
+    entries: list[_Entry] = []
+    for _ in attempts(REMOVAL_TIMEOUT, 1):
+        if not (entries := _remaining_entries(operation.view, server, node)):
+            return
         for entry in entries:
             if entry.path:
                 consul_api.request(
                     operation.view, server, entry.path, method=entry.method, body=entry.body
                 )
-        time.sleep(1)
+    raise MachineError(
+        f"Consul still has entries for {node.name}: "
+        f"{', '.join(entry.description for entry in entries)}",
+        hint="run the same command again to continue",
+    )
 
 
 def forget_raft(operation: Operation, node: Node) -> None:
@@ -130,9 +130,9 @@ def _stop_agent(operation: Operation, node: Node) -> None:
     """Tell a node's agent to leave, if it is running, and wait until it has stopped."""
     view = operation.view
     consul_api.request(view, node, "/v1/agent/leave", method="PUT")
-    deadline = time.monotonic() + STOP_TIMEOUT
-    while _is_agent_running(view, node) and time.monotonic() < deadline:
-        time.sleep(0.5)
+    for _ in attempts(STOP_TIMEOUT):
+        if not _is_agent_running(view, node):
+            return
 
 
 def _is_agent_running(view: ClusterView, node: Node) -> bool:

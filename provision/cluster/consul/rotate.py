@@ -5,7 +5,6 @@ The old secrets stay valid until all nodes have the new ones.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
@@ -16,6 +15,7 @@ from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
+from provision.waiting import attempts
 
 Result = TypeVar("Result")
 
@@ -140,15 +140,11 @@ def every_secret(operation: ConsulOperation) -> None:
 
 
 def _wait_for_key(operation: ConsulOperation, server: Node, key: str) -> None:
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while key not in _keys(operation, server, everywhere=True):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                "some nodes have not accepted the new gossip key; the cluster still uses the old "
-                "one",
-                hint="run `provision status` to see why, then run the same command again",
-            )
-        time.sleep(0.5)
+    if not any(key in _keys(operation, server, everywhere=True) for _ in attempts(SETTLE_TIMEOUT)):
+        raise MachineError(
+            "some nodes have not accepted the new gossip key; the cluster still uses the old one",
+            hint="run `provision status` to see why, then run the same command again",
+        )
 
 
 def _keys(operation: ConsulOperation, server: Node, *, everywhere: bool = False) -> set[str]:
@@ -181,13 +177,11 @@ def _retry_keyring(request: Callable[[], Result]) -> Result:
     Raises:
         NoAnswer: not all nodes answered in time, or the request was refused.
     """
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while True:
+    for _ in attempts(SETTLE_TIMEOUT, 1):
         try:
             return request()
         except NoAnswer as error:
             # "3/4 nodes reported success" is temporary, unlike "reported failure".
-            is_temporary = "nodes reported success" in error.finding.reason
-            if not is_temporary or time.monotonic() > deadline:
+            if "nodes reported success" not in error.finding.reason:
                 raise
-        time.sleep(1)
+    return request()
