@@ -14,20 +14,20 @@ import io
 import json
 import tarfile
 import tempfile
-import time
 import zlib
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import islice
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.operation import SETTLE_TIMEOUT, SwarmOperation
-from provision.cluster.swarm.autolock import unlock
+from provision.cluster.operation import SwarmOperation
+from provision.cluster.swarm.restart import out_of_service
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,
@@ -54,7 +54,7 @@ def save(
     vault: Vault | None = None,
     running: bool = False,
 ) -> About:
-    """Save the state of a manager. Its Docker Engine stops for a moment.
+    """Save the state of a manager. Its Docker Engine restarts, as in `up`.
 
     Parameters:
         file: the backup. An existing file is replaced after the new backup has been checked. Only
@@ -75,9 +75,8 @@ def save(
     with replacing(file) as temporary:
         with temporary.open("w+b") as archive:
             with tempfile.TemporaryFile(dir=file.parent) as state:
-                copy_from(operation, manager, state, running=running)
-                if not running:
-                    _unlock_restarted(operation, manager)
+                with nullcontext() if running else out_of_service(operation, manager):
+                    copy_from(operation, manager, state, running=running)
                 state.seek(0)
                 pack(state, about, archive)
             if vault is not None:
@@ -93,16 +92,6 @@ def new_file(cluster: Cluster) -> Path:
     """Return the path of a new backup in the cluster's directory."""
     time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
     return cluster.store.directory / "backups" / f"swarm-{time_of_backup}.tar.gz"
-
-
-def _unlock_restarted(operation: SwarmOperation, node: Node) -> None:
-    """Wait until a restarted manager is up, and unlock it if it is locked."""
-    deadline = time.monotonic() + SETTLE_TIMEOUT
-    while swarm_of(operation.view, node).get("LocalNodeState") == "pending":
-        if time.monotonic() > deadline:
-            break  # The next step reports the problem.
-        time.sleep(0.5)
-    unlock(operation)
 
 
 def _members(operation: SwarmOperation) -> list[Member]:
@@ -270,8 +259,15 @@ def describe(archive: bytes) -> About:
     """Verify a whole backup, and return its metadata.
 
     Raises:
+        UsageError: the file is a Consul snapshot.
         MachineError: the backup is damaged or incomplete, or it is another kind of file.
     """
+    if _is_consul_snapshot(archive):
+        raise UsageError(
+            "this is a Consul snapshot, not a backup of the swarm",
+            hint="run `provision consul restore FILE` to restore Consul, or use a file that "
+            "`provision swarm backup` has created",
+        )
     names, contents = _read_archive(archive)
     if _METADATA_FILE not in contents:
         raise MachineError(
@@ -297,6 +293,16 @@ def describe(archive: bytes) -> About:
         nodes=tuple(about.nodes),
         expires=identity.expires.isoformat(timespec="seconds"),
     )
+
+
+def _is_consul_snapshot(archive: bytes) -> bool:
+    """Return whether an archive begins with the files that `consul snapshot save` writes."""
+    with (
+        suppress(tarfile.TarError, OSError, EOFError, zlib.error),
+        tarfile.open(fileobj=io.BytesIO(archive), mode="r|gz") as tar,
+    ):
+        return [member.name for member in islice(tar, 2)] == ["meta.json", "state.bin"]
+    return False
 
 
 def _parse_metadata(text: bytes) -> About:
@@ -332,7 +338,8 @@ def _require_state_path(member: tarfile.TarInfo) -> None:
     if parts[0] != DIRECTORY or ".." in parts or not (member.isreg() or member.isdir()):
         raise MachineError(
             f"the archive contains '{member.name}', which does not belong to the swarm's state",
-            hint="check the manager that created the archive, because it may be compromised",
+            hint="use a file that `provision swarm backup` has created; if this is one, check the "
+            "manager that it is from, because that may be compromised",
         )
 
 

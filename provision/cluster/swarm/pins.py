@@ -44,8 +44,7 @@ def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, in
     if not homes:
         return
     operation.cluster.store.write_file(_marker(operation), "")
-    view = operation.view
-    hosts = {node.name for node in view.nodes} | {entry.name for entry in members(view, manager)}
+    hosts = _hosts(operation, manager)
     for service, counts in homes.items():
         _update(operation, manager, service, counts, hosts)
 
@@ -66,12 +65,14 @@ def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
     waiting = {spec["Name"]: spec for spec in specs if LABEL in (spec.get("Labels") or {})}
     if waiting:
         operation.progress(clean(f"waiting until these services run: {', '.join(waiting)}"))
+    hosts = _hosts(operation, manager)
     for _ in attempts(wait, 1):
         for name, spec in list(waiting.items()):
             homes = Counter(_record(spec)["homes"])
             running = _running(operation, manager, name)
             replicas = (spec["Mode"].get("Replicated") or {}).get("Replicas", 0)
-            if running.total() >= min(replicas, homes.total()):
+            awaited = sum(count for host, count in homes.items() if host in hosts)
+            if running.total() >= min(replicas, awaited):
                 _update(operation, manager, name, None, set())
                 operation.progress(_arrival(name, homes, running))
                 del waiting[name]
@@ -124,6 +125,12 @@ def _with(spec: Mapping[str, Any], labels: object, placement: Mapping[str, Any])
     return {**spec, "Labels": labels, "TaskTemplate": template}
 
 
+def _hosts(operation: Operation, manager: Node) -> set[str]:
+    """Return the host names of the nodes that are in the swarm, or will join it."""
+    entries = members(operation.view, manager)
+    return {*operation.cluster.declaration.names, *(entry.name for entry in entries)}
+
+
 def _record(spec: Mapping[str, Any]) -> dict[str, Any]:
     record: dict[str, Any] = json.loads(spec["Labels"][LABEL])
     return record
@@ -168,8 +175,6 @@ def _running(operation: Operation, manager: Node, service: str) -> Counter[str]:
 
 
 def _arrival(service: str, homes: Counter[str], running: Counter[str]) -> str:
-    if running.total() >= homes.total() and (missed := homes - running):
-        text = f"warning: service {service} runs fewer tasks than before on {', '.join(missed)}"
-    else:
-        text = f"service {service} runs with its data on {', '.join(sorted(running)) or 'no node'}"
-    return clean(text)
+    if missed := ", ".join(homes - running):
+        return clean(f"warning: service {service} runs fewer tasks than before on {missed}")
+    return clean(f"service {service} runs with its data on {', '.join(sorted(running))}")

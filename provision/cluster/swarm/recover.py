@@ -6,7 +6,6 @@ https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -15,7 +14,9 @@ from pathlib import Path
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
+from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup
+from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.state import (
     DIRECTORY,
     ENCRYPTED_KEY_MARKER,
@@ -26,6 +27,7 @@ from provision.cluster.swarm.state import (
     read_identity,
 )
 from provision.errors import MachineError, UsageError
+from provision.waiting import attempts
 
 STEP_DOWN_TIMEOUT = 30.0
 """Seconds to wait for a leader without a majority to step down. Raft checks this every 10 s."""
@@ -69,6 +71,7 @@ class Loss:
         ]
         lines += [f"discarded: {node.name} ({reason})" for node, reason in self.lost]
         lines.append(f"the swarm's containers on {name} restart")
+        lines.append("tasks with local data wait for their nodes, unless these are lost")
         lines.append(f"lost: an unknown number of changes that had not reached {name}")
         if self.lost:
             lines.append(
@@ -126,7 +129,8 @@ def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
 def recover(operation: SwarmOperation, loss: Loss) -> Path:
     """Make one node the only manager, and return the path of a backup of its previous state.
 
-    The other managers leave the swarm. `provision bootstrap swarm` lets them join again.
+    The other managers leave the swarm. `provision bootstrap swarm` lets them join again, and
+    unpins the services with local data.
 
     Raises:
         MachineError: the manager does not become the leader.
@@ -136,8 +140,11 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
     # Docker can keep running: without a quorum, only elections are written to the Raft log.
     backup.save(operation, file, node=node, running=True)
     operation.progress(f"the previous state is saved in {file}")
+    survey = look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
+    moment = datetime.now(UTC)
     force_new_cluster(operation, node)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
+    pin_to_data(operation, node, survey, moment)
     dropped_ids = {copy.identity.node for copy in loss.dropped}
     lost_names = {manager.name for manager, _ in loss.lost}
 
@@ -209,14 +216,12 @@ def _manager_with_leader(operation: SwarmOperation) -> Node | None:
     A leader that has just lost its majority remains leader for a few seconds, so this function
     waits for it to step down.
     """
-    deadline = time.monotonic() + STEP_DOWN_TIMEOUT
     managers = operation.view.managers
-    while manager := next((node for node in managers if has_leader(operation, node)), None):
-        active_managers = sum(is_manager(operation, node) for node in managers)
-        if active_managers > len(managers) // 2 or time.monotonic() > deadline:
-            return manager
-        time.sleep(1)
-    return None
+    for _ in attempts(STEP_DOWN_TIMEOUT, 1):
+        manager = next((node for node in managers if has_leader(operation, node)), None)
+        if not manager or sum(is_manager(operation, n) for n in managers) > len(managers) // 2:
+            break
+    return manager
 
 
 def _copy(operation: SwarmOperation, manager: Node) -> Copy | str:
@@ -271,15 +276,12 @@ def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
                 host=node.name,
                 hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
             ) from error
-    deadline = time.monotonic() + ELECTION_TIMEOUT
-    while not _leads(operation, node):
-        if time.monotonic() > deadline:
-            raise MachineError(
-                f"the manager is not the leader after {ELECTION_TIMEOUT:g} s",
-                host=node.name,
-                hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
-            )
-        time.sleep(0.5)
+    if not any(_leads(operation, node) for _ in attempts(ELECTION_TIMEOUT)):
+        raise MachineError(
+            f"the manager is not the leader after {ELECTION_TIMEOUT:g} s",
+            host=node.name,
+            hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
+        )
 
 
 def remove_members(

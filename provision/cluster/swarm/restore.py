@@ -11,18 +11,23 @@ import struct
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
 from pathlib import Path
 
-from provision.access.swarm import swarm_of
+from provision.access.swarm import members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.cluster.operation import SwarmOperation
-from provision.cluster.swarm import backup
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
+from provision.cluster.swarm import backup, hold, pins
 from provision.cluster.swarm.backup import About
+from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.recover import force_new_cluster, has_leader, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root, read_identity
 from provision.errors import MachineError, UsageError
+from provision.terminal import clean
 from provision.verify.checks import swarm
 
 
@@ -35,19 +40,26 @@ class Restoration:
         node: the first manager. The other nodes join it.
         engine: the version of its Docker Engine.
         is_copied: whether an interrupted run has already copied the state to the node.
+        survey: the volumes that the nodes have.
     """
 
     about: About
     node: Node
     engine: str
     is_copied: bool
+    survey: Survey = field(default_factory=Survey)
 
     def lines(self) -> list[str]:
         """Return the summary that is shown before the confirmation prompt."""
         description = [*self.about.lines(), f"restored on  {self.node.name}, Docker {self.engine}"]
         if self.engine != self.about.engine:
             description.append(f"note         the backup is from Docker {self.about.engine}")
-        return description
+        volumes = [
+            f"{name}: {', '.join(volume.name for volume in node.volumes)}"
+            for name, node in self.survey.nodes.items()
+            if node.volumes
+        ] or ["none on these nodes, so services start with empty ones"]
+        return [*description, *(clean(f"volumes      {line}") for line in volumes)]
 
 
 def prepare(operation: SwarmOperation, content: bytes, node: Node | None = None) -> Restoration:
@@ -81,13 +93,15 @@ def prepare(operation: SwarmOperation, content: bytes, node: Node | None = None)
     version = str(
         operation.view.engine(node, "ask its Docker Engine").get("/info")["ServerVersion"]
     )
-    return Restoration(about, node, version, is_copied)
+    survey = look(operation.cluster, operation.sessions, parts=["engine"])
+    return Restoration(about, node, version, is_copied, survey)
 
 
 def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> None:
     """Restore the swarm, and let all nodes of the cluster join it.
 
-    Call this again to resume after an interruption.
+    Tasks with local data wait for the nodes that have it. Call this again to resume after an
+    interruption.
 
     Raises:
         MachineError: the first manager does not become the leader, or a node does not join.
@@ -107,14 +121,30 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
             host=node.name,
         )
     operation.progress(f"{node.name}: leads swarm {about.swarm}")
+    # The time of the backup is rounded down.
+    moment = datetime.fromisoformat(about.taken).astimezone() + timedelta(seconds=1)
+    pin_to_data(operation, node, plan.survey, moment)
     present_ids = {about.node, *_present_nodes(operation, about.swarm)}
     if names := remove_members(operation, node, lambda member: member.id not in present_ids):
         operation.progress(f"removed from the swarm: {', '.join(names)}")
     change_address(operation, node)
+    _forget_restart(operation, node)
     operation.play("swarm")
     operation.settle()
     operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
+    pins.release(operation)
     _marker_file(operation).unlink(missing_ok=True)
+
+
+def _forget_restart(operation: SwarmOperation, manager: Node) -> None:
+    """Remove the labels of the restart during which the backup was taken.
+
+    The playbook then gives each node its declared availability.
+    """
+    labels = [swarm.RESTART_LABEL, swarm.HOLD_LABEL]
+    for entry in members(operation.view, manager):
+        if entry.labels.keys() & set(labels):
+            hold.change(operation, manager, entry.id, labels_to_remove=labels)
 
 
 def _marker_file(operation: SwarmOperation) -> Path:

@@ -223,3 +223,12 @@ def test_a_backup_that_would_break_the_quorum_is_refused(
     with pytest.raises(UsageError, match=reason) as caught:
         save(work, tmp_path / "backup", node=managers[0])
     assert command in (caught.value.hint or "")
+
+
+def test_a_consul_snapshot_is_recognized() -> None:
+    snapshot = io.BytesIO()
+    with tarfile.open(fileobj=snapshot, mode="w:gz") as tar:
+        for name in ("meta.json", "state.bin", "SHA256SUMS"):
+            tar.addfile(tarfile.TarInfo(name))
+    with pytest.raises(UsageError, match="this is a Consul snapshot"):
+        describe(snapshot.getvalue())

@@ -1,0 +1,122 @@
+"""Send the tasks of a restored or recovered swarm to the nodes that have their data."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+from provision.access.swarm import members, tasks
+from provision.access.view import Node
+from provision.cluster.operation import Operation
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Service, Survey
+from provision.cluster.swarm import pins
+from provision.errors import MachineError
+from provision.terminal import clean
+
+
+def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: datetime) -> None:
+    """Pin services to the nodes with their data, and warn of those whose data is not found.
+
+    Call this as soon as the manager leads, and before members are removed.
+
+    Parameters:
+        before: the survey from before the swarm started, which may create empty volumes.
+        moment: when the state was last in use. Later tasks may be in the wrong place.
+
+    Raises:
+        MachineError: the manager does not list its services.
+    """
+    view = operation.view
+    skip = dict.fromkeys(before.silent, "it did not answer")
+    survey = look(operation.cluster, operation.sessions, parts=["engine"], skip=skip)
+    own = survey.nodes.get(manager.name)
+    if own is None or own.services is None:
+        raise MachineError(
+            "the manager leads the swarm, but does not list its services",
+            host=manager.name,
+            hint="run `provision status` to see why, then run the same command again",
+        )
+    names = {entry.id: entry.name for entry in members(view, manager)}
+    homes = {}
+    for service in own.services:
+        if service.mode != "Replicated" or not service.replicas:
+            continue
+        # A folder counts only if it holds data, unlike a socket or /proc.
+        folders = {v.name for node in survey.nodes.values() for v in node.volumes}
+        data = [*service.volumes, *(path for path in service.binds if path in folders)]
+        if not data:
+            continue
+        places = last_places(tasks(view, manager, service=service.name), names, moment)
+        holders = [name for name in survey.nodes if _holds(before, survey, name, service, data)]
+        found = choose_homes(places, holders)
+        for line in warnings(service.name, data, places, found, holders):
+            operation.progress(clean(f"warning: {line}"))
+        if found:
+            homes[service.name] = found
+    pins.pin(operation, manager, homes)
+
+
+def last_places(
+    service_tasks: Sequence[Mapping[str, Any]], names: Mapping[str, str], moment: datetime
+) -> Counter[str]:
+    """Return how many replicas of a service each host had at a moment.
+
+    Parameters:
+        names: the host name of each node's ID.
+    """
+    places: dict[int, str] = {}
+    assigned = [task for task in service_tasks if task.get("NodeID") in names]
+    for task in sorted(assigned, key=lambda task: datetime.fromisoformat(task["CreatedAt"])):
+        slot = task.get("Slot", 0)
+        if task["DesiredState"] == "remove":  # The service was scaled down.
+            places.pop(slot, None)
+        elif slot not in places or datetime.fromisoformat(task["CreatedAt"]) <= moment:
+            places[slot] = names[task["NodeID"]]
+    return Counter(places.values())
+
+
+def choose_homes(places: Counter[str], holders: Sequence[str]) -> Counter[str]:
+    """Return the number of tasks to start on each node that has a service's data."""
+    homes = Counter({name: count for name, count in places.items() if name in holders})
+    others = [name for name in holders if name not in homes]
+    # The data may have been copied to other machines, or the machines renamed.
+    if 0 < len(others) <= (places.total() - homes.total() if places else 1):
+        homes.update(others)
+    return homes
+
+
+def warnings(
+    service: str,
+    data: Sequence[str],
+    places: Counter[str],
+    homes: Counter[str],
+    holders: Sequence[str],
+) -> Iterator[str]:
+    """Yield the reasons why a service's tasks may not get their data."""
+    volumes, others = ", ".join(data), ", ".join(name for name in holders if name not in homes)
+    if homes.total() < places.total():
+        lost = ", ".join(name for name in places if name not in homes)
+        yield f"service {service} starts without the data that it had in {volumes} on {lost}"
+    if others and homes:
+        yield (
+            f"service {service} returns to {', '.join(homes)}, but {others} also has data in "
+            f"{volumes}, which may be newer"
+        )
+    elif others:
+        yield f"service {service} may start on any node, and {others} have data in {volumes}"
+    if len(homes) > 1 and "{{" in volumes:
+        yield f"the replicas of service {service} may swap nodes, and then miss their {volumes}"
+
+
+def _holds(before: Survey, now: Survey, name: str, service: Service, data: Sequence[str]) -> bool:
+    """Return whether a node had data of a service before the swarm started."""
+    earlier = before.nodes.get(name)
+    kept = {volume.name for volume in earlier.volumes if not volume.is_empty} if earlier else ()
+    return any(
+        service.name in volume.services
+        and (volume.name in data if volume.driver == "bind" else volume.name in kept)
+        for volume in now.nodes[name].volumes
+    )

@@ -1,0 +1,73 @@
+"""Finding the nodes with a service's data, and pinning the service to them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from provision.cluster.swarm.data_homes import choose_homes, last_places, warnings
+from provision.cluster.swarm.pins import pinned, unpinned
+
+HOSTS = {"a", "b", "c"}
+SPEC = {
+    "Name": "db",
+    "Labels": {"team": "shop"},
+    "TaskTemplate": {"Placement": {"Constraints": ["node.hostname!=c"], "MaxReplicas": 5}},
+}
+
+
+def test_a_pin_excludes_the_other_nodes_and_is_undone_exactly() -> None:
+    spec = pinned(SPEC, {"a": 1}, HOSTS)
+    constraints = spec["TaskTemplate"]["Placement"]["Constraints"]
+    assert constraints == ["node.hostname!=c", "node.hostname!=b"]
+    assert pinned(spec, {"b": 1}, HOSTS) == spec
+    assert unpinned(spec) == unpinned(SPEC) == SPEC
+
+
+def test_a_replica_cannot_move_to_the_volume_of_another_replica() -> None:
+    spec = pinned(SPEC, {"a": 1, "b": 1}, HOSTS)
+    assert spec["TaskTemplate"]["Placement"]["MaxReplicas"] == 1
+    assert unpinned(spec) == SPEC
+
+
+def task(slot: int, node: str, minute: int, desired: str = "shutdown") -> dict[str, Any]:
+    created = f"2020-01-01T00:{minute:02}:00.123456789Z"
+    return {"Slot": slot, "NodeID": node, "CreatedAt": created, "DesiredState": desired}
+
+
+def test_tasks_that_started_after_the_backup_do_not_show_where_the_data_is() -> None:
+    tasks = [task(1, "c", 50), task(1, "b", 20), task(1, "a", 10), task(1, "", 25)]
+    tasks += [task(2, "a", 10, "remove"), task(3, "a", 40)]
+    moment = datetime(2020, 1, 1, 0, 30, tzinfo=UTC)
+    assert last_places(tasks, {name: name for name in HOSTS}, moment) == {"b": 1, "a": 1}
+
+
+@pytest.mark.parametrize(
+    ("places", "holders", "homes", "warning"),
+    [
+        ("a", "a", "a", ""),
+        ("ab", "ab", "ab", ""),
+        ("a", "c", "c", ""),
+        ("", "c", "c", ""),
+        ("a", "", "", "service db starts without the data that it had in data on a"),
+        ("ab", "a", "a", "starts without the data that it had in data on b"),
+        ("a", "ab", "a", "returns to a, but b also has data in data, which may be newer"),
+        ("a", "bc", "", "may start on any node, and b, c have data in data"),
+    ],
+)
+def test_a_service_returns_to_its_data_or_is_named(
+    places: str, holders: str, homes: str, warning: str
+) -> None:
+    chosen = choose_homes(Counter(places), list(holders))
+    assert chosen == Counter(homes)
+    text = "\n".join(warnings("db", ["data"], Counter(places), chosen, list(holders)))
+    assert warning in text
+    assert bool(text) == bool(warning)
+
+
+def test_replicas_with_a_volume_per_slot_are_named() -> None:
+    (line,) = warnings("db", ["d{{.Task.Slot}}"], Counter("ab"), Counter("ab"), ["a", "b"])
+    assert "may swap nodes" in line
