@@ -70,7 +70,7 @@ class Server:
 
     def write(self, path: str, text: str) -> None:
         """Create or replace a file, and create its folder."""
-        folder, file = shlex.quote(os.path.dirname(path)), shlex.quote(path)
+        folder, file = shlex.quote(str(Path(path).parent)), shlex.quote(path)
         self.run(f"mkdir -p {folder} && printf %s {shlex.quote(text)} > {file}")
 
     def inventory(self, file: Path) -> str:

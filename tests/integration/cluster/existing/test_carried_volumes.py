@@ -1,0 +1,151 @@
+"""Keep the data on a worker through `node replace` and `swarm restore`.
+
+The tests share one cluster and depend on their order.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from functools import partial
+
+import pytest
+
+from tests.data_keepers import create_writer, lines_written, run_writer, writer_node
+from tests.integration.cluster.conftest import CommandLine
+from tests.integration.cluster.existing.servers import created_cluster, eventually
+
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+
+FILL = """
+set -e
+docker volume create --label 'owner=ann b' files
+docker volume create --opt type=tmpfs --opt device=tmpfs --opt o=size=1m scratch
+cd /var/lib/docker/volumes/files/_data
+mkdir 'a b'; echo secret > 'a b/-file'; ln 'a b/-file' hard; ln -s /nowhere soft; mkfifo pipe
+truncate -s 64M sparse; echo end >> sparse
+python3 -c 'import os; os.setxattr("hard", "user.note", b"kept")'
+chown -h 4711:4712 . hard soft; chmod 2750 .; chmod 4710 hard
+"""
+
+DESCRIBE = """
+set -e
+docker volume inspect --format '{{.Name}} {{json .Labels}} {{json .Options}}' files scratch
+cd /var/lib/docker/volumes/files/_data
+find . -printf '%p %y %U:%G %m %n %T@ %l\\n' | sort
+cksum hard sparse
+test $(du -k sparse | cut -f1) -lt 1024
+python3 -c 'import os; print(os.getxattr("hard", "user.note"))'
+"""
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
+    """Provide a manager and a worker. Service db runs on the worker, and could run on either."""
+    with created_cluster(tmp_path_factory.mktemp("workspace"), "--nodes", "2") as lab:
+        lab.on(1, f"docker node update --availability pause {lab.node(1)}")
+        create_writer(partial(lab.on, 1), "db")
+        eventually(lambda: lines_written(partial(lab.on, 2), "db"), "db writes")
+        lab.on(1, f"docker node update --availability active {lab.node(1)}")
+        run_writer(partial(lab.on, 2), "plain")
+        lab.on(2, FILL)
+        yield lab
+
+
+def kill_replace(lab: CommandLine, moment: str) -> None:
+    """Kill `node replace 2` as soon as it prints a text."""
+    command = [sys.executable, "-m", "provision", "--cluster", lab.cluster]
+    lines = []
+    with subprocess.Popen(
+        [*command, "node", "replace", "2", "--yes"],
+        cwd=lab.folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        env=dict(os.environ, NO_COLOR="1", PYTHONUNBUFFERED="1"),
+    ) as process:
+        assert process.stdout is not None
+        for line in process.stdout:
+            lines.append(line)
+            if moment in line:
+                process.kill()
+                return
+    pytest.fail("".join(lines))
+
+
+def assert_db_continues(lab: CommandLine, lines: int) -> None:
+    """Check that db appends to its lines on the worker, is unpinned, and never ran elsewhere."""
+    manager, worker = partial(lab.on, 1), partial(lab.on, 2)
+    assert writer_node(manager, "db") == lab.node(2)
+    now = lines_written(worker, "db")
+    assert now >= lines
+    eventually(lambda: lines_written(worker, "db") > now, "db appends more lines")
+    assert lines_written(manager, "db") == 0
+    (service,) = json.loads(manager("docker service inspect db"))
+    for spec in (service["Spec"], service["PreviousSpec"]):
+        assert not spec["Labels"]
+        assert not spec["TaskTemplate"]["Placement"].get("Constraints")
+    assert not list(lab.state.glob("replacing/*"))
+
+
+def test_replace_names_what_it_cannot_carry_and_needs_an_option_to_lose_it(
+    lab: CommandLine,
+) -> None:
+    lab.on(2, "mkdir /srv/site; touch /srv/site/x; docker create --name site -v /srv/site:/s bb:1")
+    refused = lab.run("node", "replace", "2", "--yes", expect=2)
+    assert f"be kept: volume db_data on {lab.node(2)} (used by service db;" in refused.stdout
+    assert "will restart: service db" in refused.stdout
+    assert "will be deleted: container plain" in refused.stdout
+    assert "folder /srv/site" in refused.stderr
+    assert "--delete-volumes" in refused.stderr
+    lab.on(2, "docker rm site")
+    assert "volume db_data" in lab.run("node", "replace", "2", "-y", "--no-copy", expect=2).stderr
+    assert lab.on(
+        2, "docker ps -q | wc -l; wc -l < /var/lib/docker/volumes/db_data/_data/starts"
+    ).split() == ["2", "1"]
+
+
+def test_bootstrap_cancels_a_replacement_that_was_killed_during_the_copy(lab: CommandLine) -> None:
+    kill_replace(lab, "saving volume")
+    lines = lines_written(partial(lab.on, 2), "db")
+    assert "canceled the replacement" in lab.run("bootstrap", "swarm").stdout
+    assert "plain" in lab.on(2, "docker ps --format '{{.Names}}'").split()
+    assert_db_continues(lab, lines)
+
+
+def test_a_killed_replace_ends_with_the_same_volumes_on_the_new_machine(lab: CommandLine) -> None:
+    description = lab.on(2, DESCRIBE)
+    lines = {name: lines_written(partial(lab.on, 2), name) for name in ("db", "plain")}
+    lab.on(1, "docker rmi bb:1")  # Only the old machine has the service's image now.
+    lab.on(2, "touch /root/old")
+    kill_replace(lab, f"{lab.node(2)}: destroyed")
+    assert "volume db_data" in lab.run("node", "remove", "2", "--yes", expect=2).stderr
+    assert "volume db_data" in lab.run("down", expect=2).stdout
+
+    lab.run("node", "replace", "2", "--yes")
+    lab.on(2, "test ! -e /root/old")
+    assert lab.on(2, DESCRIBE) == description
+    assert lines_written(partial(lab.on, 2), "plain") >= lines["plain"] > 0
+    assert_db_continues(lab, lines["db"])
+
+
+def test_restore_recognizes_a_consul_snapshot(lab: CommandLine) -> None:
+    lab.run("consul", "backup", "a.snap")
+    refused = lab.run("swarm", "restore", "a.snap", "--yes", expect=2).stderr
+    assert "this is a Consul snapshot" in refused
+    assert "compromised" not in refused
+
+
+def test_restore_starts_a_task_on_the_node_with_its_data(lab: CommandLine) -> None:
+    lab.run("swarm", "backup", "s.tar.gz")
+    for number in (2, 1):
+        lab.on(number, "docker swarm leave --force")
+    lines = lines_written(partial(lab.on, 2), "db")
+    output = lab.run("swarm", "restore", "s.tar.gz", "--yes").stdout
+    assert f"service db runs with its data on {lab.node(2)}" in output
+    assert_db_continues(lab, lines)
+    rows = json.loads(lab.run("node", "ls", "--json").stdout)
+    assert [(row["availability"], row["labels"]) for row in rows] == [("active", {})] * 2
