@@ -15,6 +15,7 @@ from provision.errors import MachineError
 from provision.report.record import Measurement
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import Check
+from provision.waiting import attempts
 
 POLL_INTERVAL = 0.05
 """Seconds between two attempts to observe a condition. Each attempt takes a round trip or more."""
@@ -169,19 +170,14 @@ class DrillRun:
         Raises:
             MachineError: the condition was not true in time.
         """
-        deadline = time.monotonic() + timeout
-        while True:
+        for _ in attempts(timeout, POLL_INTERVAL):
             reason = ""
             try:
                 if condition():
                     return self.elapsed
             except NoAnswer as error:
                 reason = f": {error}"
-            if time.monotonic() > deadline:
-                raise MachineError(
-                    f"timed out after {timeout:g} s waiting until {description}{reason}"
-                )
-            time.sleep(POLL_INTERVAL)
+        raise MachineError(f"timed out after {timeout:g} s waiting until {description}{reason}")
 
     def wait_for(self, checks: Sequence[Check], timeout: float) -> float:
         """Wait until checks pass, and return the seconds since the drill began.

@@ -13,6 +13,11 @@ from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.drills.writers import Writers
 from provision.cluster.playbooks import run_playbooks
+from provision.cluster.survey.look import look
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import fates
+from provision.cluster.swarm.placement import Slot
+from provision.terminal import clean
 from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled
@@ -34,6 +39,8 @@ PRECHECK_TIMEOUT = 20.0
 class BackgroundLoad:
     """A service and writers that run during a drill.
 
+    Before they start, the users' tasks that a fault may separate from their data are named.
+
     Raises:
         MachineError: the cluster is not healthy. Nothing was changed.
     """
@@ -41,6 +48,10 @@ class BackgroundLoad:
     def __init__(self, run: DrillRun) -> None:
         self._run = run
         require_healthy(run, self._checks)
+        self._data_tasks = data_tasks(look(run.cluster, run.sessions, parts=["engine"]))
+        for (task, node), data in self._data_tasks.items():
+            if run.target is None or run.target.name == node:
+                run.note(f"warning: {task} may move away from {node}, and from its data in {data}")
         self.service = Service(run)
         self.writers = Writers(run)
 
@@ -59,7 +70,23 @@ class BackgroundLoad:
             The longest pause between acknowledged writes on an unaffected node, in seconds.
         """
         self._run.settle([*self._checks, *self.service.checks], RECOVERY_TIMEOUT)
-        return self.writers.check(unaffected=unaffected)
+        pause = self.writers.check(unaffected=unaffected)
+        if self._data_tasks:
+            now = data_tasks(look(self._run.cluster, self._run.sessions, parts=["engine"]))
+            for (task, node), data in self._data_tasks.items():
+                if (task, node) not in now:
+                    self._run.note(f"warning: {task} has left {node}, which has its data in {data}")
+        return pause
+
+
+def data_tasks(survey: Survey) -> dict[tuple[str, str], str]:
+    """Return the local data of the tasks that could start on another node, by task and node."""
+    return {
+        (str(Slot.of(fate.task)), name): clean(", ".join(fate.data))
+        for name in survey.nodes
+        for fate in fates(survey, name)
+        if fate.rivals
+    }
 
 
 def require_healthy(run: DrillRun, checks: Sequence[Check]) -> None:

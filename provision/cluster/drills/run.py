@@ -12,6 +12,7 @@ from types import FrameType
 
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import NoAnswer, Node
+from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
@@ -62,11 +63,11 @@ def run_drills(
     """
     observer = observer or Observer()
     reports: list[Report] = []
-    with Cluster.open_for_change(workspace, name) as cluster, _signals_as_interrupt():
+    with ownership.open_owned(workspace, name) as cluster, _signals_as_interrupt():
         cluster.require_machines()
         if all(drill.needs_consul for drill in drills):
             cluster.require_consul()
-        drills = [drill for drill in drills if cluster.shape.has_consul or not drill.needs_consul]
+        drills = [drill for drill in drills if cluster.has_consul or not drill.needs_consul]
         require_allowed(cluster)
         target = _target(cluster, drills, node)
         for drill in drills:
