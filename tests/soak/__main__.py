@@ -14,20 +14,23 @@ import click
 from tests.soak.cluster import SoakCluster, SoakFailure
 from tests.soak.kills import run_life_cycle_with_kills
 from tests.soak.model import KINDS, Limits, initial_state
-from tests.soak.plan import plan
+from tests.soak.plan import parse, plan
 from tests.soak.results import RESULTS, Outcome, append
 from tests.soak.run import soak
 
 
 @click.command()
 @click.option("--seed", type=int, help="Seed of the sequence; random by default.")
-@click.option("--operations", type=int, default=50, show_default=True)
+@click.option("--operations", type=int, default=25, show_default=True)
 @click.option("--nodes", type=int, default=3, show_default=True, help="Initial number of nodes.")
 @click.option("--most", type=int, default=5, show_default=True, help="Maximum number of nodes.")
 @click.option("--cpus", type=float, default=1, show_default=True)
 @click.option("--memory", type=int, default=1024, show_default=True, help="MiB per node.")
 @click.option("--driver", default="auto", show_default=True)
 @click.option("--kinds", default=",".join(KINDS), help="Kinds of operations, separated by commas.")
+@click.option(
+    "--step", "steps", multiple=True, help="Run this operation instead of random ones. Repeatable."
+)
 @click.option("--cluster", default="soak", show_default=True, help="Name of the cluster.")
 @click.option("--folder", type=click.Path(path_type=Path), help="Folder for the state and the log.")
 @click.option("--keep", is_flag=True, help="Keep the cluster. After a failure it is always kept.")
@@ -62,6 +65,7 @@ def main(
     nodes: int,
     most: int,
     kinds: str,
+    steps: tuple[str, ...],
     cluster: str,
     folder: Path | None,
     keep: bool,
@@ -73,10 +77,12 @@ def main(
     lives: int,
     **machines: object,
 ) -> None:
-    """Run random operations on a cluster while writers and services run.
+    """Run random operations on a cluster, each twice, while writers and services run.
 
-    At the end, `provision verify` has to pass and no acknowledged write may be lost. The same seed,
-    node counts and kinds result in the same sequence.
+    A volume, a plain container and a setting of Docker have to survive each operation.
+    At the end, `provision verify` has to pass and no acknowledged write may be lost.
+
+    The same seed, node counts and kinds result in the same sequence.
     """
     # Programs that a shell starts in the background ignore Ctrl-C, and so do their children.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -86,10 +92,11 @@ def main(
         return
     start = initial_state(Limits(least=min(3, nodes), most=most), nodes)
     try:
-        sequence = plan(chosen_seed, operations, start, [kind.strip() for kind in kinds.split(",")])
+        names = [kind.strip() for kind in kinds.split(",")]
+        sequence = parse(steps, start) if steps else plan(chosen_seed, operations, start, names)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    click.echo(f"seed {chosen_seed}: {operations} operations on {nodes} to {most} nodes")
+    click.echo(f"seed {chosen_seed}: {len(sequence)} operations on {nodes} to {most} nodes")
     for number, operation in enumerate(sequence, 1):
         click.echo(f"{number:4}  {operation}")
     if only_plan:

@@ -19,6 +19,7 @@ from pathlib import Path
 from subprocess import PIPE
 
 from benchmarks.common import delay
+from provision.machines import state as states
 from provision.machines.docker.network import network_name
 from provision.machines.docker.node import volume_names
 from tests.soak.cluster import SoakCluster, SoakFailure
@@ -354,9 +355,9 @@ def state_of_an_older_version(soak: SoakCluster, node: int) -> None:
     file = soak.open().store.state_file
     document = json.loads(file.read_text())
     first_keys = ("nodes", "managers", "cpus", "memory", "disk", "subnet", "image", "availability")
-    document["shape"] = {
-        key: value for key, value in document["shape"].items() if key in first_keys
-    }
+    shape = states.load(file.read_text()).shape
+    del document["declaration"]
+    document["shape"] = {key: shape[key] for key in first_keys}
     for record in document["machines"].values():
         for key in ("published", "jump_hosts"):
             record["endpoint"].pop(key, None)

@@ -87,7 +87,7 @@ class Operation:
         kind: a key of ``KINDS``.
         node: the number of the affected node, if there is a single one.
         subject: the name of a service, drill, component or fault.
-        count: the new number of replicas or nodes.
+        count: the new number of replicas or nodes, or the size of Docker's logs.
         kill: a signal for the controller during the operation, which is then repeated.
     """
 
@@ -115,12 +115,14 @@ class Kind:
         choices: a function that returns the possible operations of this kind in a state.
         after: a function that returns the state after an operation.
         killable: whether it is a single command that completes if it is killed and repeated.
+        disrupts: whether a node fails, so that the swarm may move tasks away from their data.
     """
 
     weight: int
     choices: Callable[[State], Sequence[Operation]]
     after: Callable[[State, Operation], State] = lambda state, operation: state
     killable: bool = False
+    disrupts: bool = False
 
 
 def _grow(state: State) -> list[Operation]:
@@ -236,11 +238,16 @@ KINDS: Mapping[str, Kind] = {
         _after_service_change,
         killable=True,
     ),
-    "restart machine": Kind(3, _on_each_node("restart machine")),
-    "kill machine": Kind(2, _on_each_node("kill machine")),
-    "kill dockerd": Kind(3, _on_each_node("kill dockerd")),
+    "restart machine": Kind(3, _on_each_node("restart machine"), disrupts=True),
+    "kill machine": Kind(2, _on_each_node("kill machine"), disrupts=True),
+    "kill dockerd": Kind(3, _on_each_node("kill dockerd"), disrupts=True),
     "kill consul": Kind(3, _on_each_node("kill consul")),
     "replace": Kind(1, _on_each_node("replace"), killable=True),
+    "configure docker": Kind(
+        3,
+        lambda state: [Operation("configure docker", count=size) for size in (20, 30, 40)],
+        killable=True,
+    ),
     "rotate swarm": Kind(2, _for_each_part("rotate swarm", "tokens", "ca"), killable=True),
     "upgrade consul": Kind(1, _for_each_part("upgrade consul", ""), killable=True),
     "rotate consul": Kind(
@@ -248,9 +255,13 @@ KINDS: Mapping[str, Kind] = {
     ),
     "backup": Kind(1, _for_each_part("backup", "consul", "swarm")),
     "bootstrap": Kind(2, _for_each_part("bootstrap", ""), killable=True),
-    "drill": Kind(2, _for_each_part("drill", "consul-leader", "swarm-leader", "rolling-restart")),
-    "node drill": Kind(2, _node_drills),
-    "fault": Kind(25, _faults),
+    "drill": Kind(
+        2,
+        _for_each_part("drill", "consul-leader", "swarm-leader", "rolling-restart"),
+        disrupts=True,
+    ),
+    "node drill": Kind(2, _node_drills, disrupts=True),
+    "fault": Kind(25, _faults, disrupts=True),
 }
 """All kinds of operations by name."""
 

@@ -160,6 +160,13 @@ def _upgrade_consul(soak: SoakCluster, operation: Operation, state: State) -> No
     soak.run("consul", "upgrade", "--file", str(file))
 
 
+def _configure_docker(soak: SoakCluster, operation: Operation, state: State) -> None:
+    """Change a setting for which `up` restarts all Engines."""
+    variables = soak.open().store.secrets.with_name("logs.yml")
+    variables.write_text(f"docker_log_max_size: {operation.count}m\n")
+    soak.run("up")
+
+
 def deploy(soak: SoakCluster, state: State) -> None:
     """Deploy the declared stack. Services that have not changed are not updated."""
     file = soak.folder / "stack.yml"
@@ -218,6 +225,7 @@ _OPERATIONS: Mapping[str, Callable[[SoakCluster, Operation, State], object]] = {
     "kill dockerd": _kill("docker"),
     "kill consul": _kill("consul"),
     "replace": _replace,
+    "configure docker": _configure_docker,
     "upgrade consul": _upgrade_consul,
     "rotate swarm": lambda soak, operation, state: soak.run("swarm", f"rotate-{operation.subject}"),
     "rotate consul": lambda soak, operation, state: soak.run("consul", "rotate", operation.subject),

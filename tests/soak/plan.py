@@ -35,6 +35,22 @@ def plan(
     return operations
 
 
+def parse(steps: Sequence[str], start: State) -> list[Operation]:
+    """Return the operations with these descriptions, such as ``replace node 3``.
+
+    Raises:
+        ValueError: an operation is not possible after the previous ones.
+    """
+    state, operations = start, []
+    for step in steps:
+        choices = {str(choice): choice for kind in KINDS.values() for choice in kind.choices(state)}
+        if step not in choices:
+            raise ValueError(f"'{step}' is not possible here; --plan lists examples")
+        operations.append(choices[step])
+        state = state_after(state, choices[step])
+    return operations
+
+
 def closing(state: State) -> Iterator[Operation]:
     """Yield the operations that activate all drained nodes at the end."""
     for node in sorted(state.drained):

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.waiting import attempts
+from tests.soak.belongings import Belongings
 from tests.soak.cluster import PROBE_IMAGE_PLAYBOOK, SoakCluster, SoakFailure
 from tests.soak.model import Operation, State, state_after
 from tests.soak.operate import Recovery, deploy, operate, settle
@@ -28,9 +30,10 @@ class Result:
     """The result of a soak test.
 
     Parameters:
-        steps: each operation, with its duration in seconds, including the recovery.
+        steps: each operation, with the seconds of both its runs, including the recovery.
         acknowledged, refused: the numbers of acknowledged and refused writes.
         lost: acknowledged writes that are missing.
+        lines: the lines that the service and the container have written to their volumes.
         checks: the number of checks that `provision verify` ran.
         failed_checks: the checks that failed.
     """
@@ -41,6 +44,7 @@ class Result:
     acknowledged: int
     refused: int
     lost: Sequence[str]
+    lines: int
     checks: int
     failed_checks: Sequence[str]
 
@@ -65,7 +69,7 @@ def soak(
     progress: LineProgress,
     report: Callable[[Outcome], object] = lambda outcome: None,
 ) -> Result:
-    """Run a sequence of operations on a new cluster while writers run, then verify the cluster.
+    """Run a sequence of operations twice each while writers run, then verify the cluster.
 
     Parameters:
         up: the command that creates the machines, without the number of nodes.
@@ -74,20 +78,23 @@ def soak(
         report: the function that receives the outcome of each fault.
 
     Raises:
-        SoakFailure: an operation failed, or the cluster did not recover.
+        SoakFailure: an operation failed, the cluster did not recover, or a user's data was lost.
     """
     began = time.monotonic()
+    belongings = Belongings(cluster)
     if not completed:
         _create_cluster(cluster, up, start)
+        belongings.create(start)
         progress(f"{start.nodes} nodes, bootstrapped, in {time.monotonic() - began:.0f} s")
     with writing(cluster.open, range(1, start.limits.managers + 1)) as writers:
         _wait_for_writes(writers)
         recorder = _Recorder(cluster, writers, seed, report)
         state, steps = _run_operations(
-            cluster, start, sequence, completed, began + seconds, progress, recorder
+            belongings, start, sequence, completed, began + seconds, progress, recorder
         )
         for operation in closing(state):
-            state, _ = _run_operation(cluster, state, operation)
+            state = state_after(state, operation)
+            _run_operation(belongings, state, operation)
             progress(f"  end  {operation}")
         _wait_for_writes(writers)
         for writer in writers:
@@ -102,6 +109,7 @@ def soak(
             acknowledged=sum(writer.acknowledged for writer in writers),
             refused=sum(writer.failed for writer in writers),
             lost=lost_writes,
+            lines=sum(belongings.lines.values()),
             checks=checks,
             failed_checks=failed_checks,
         )
@@ -120,7 +128,7 @@ def _create_cluster(cluster: SoakCluster, up: Sequence[str], start: State) -> No
 
 
 def _run_operations(
-    cluster: SoakCluster,
+    belongings: Belongings,
     start: State,
     sequence: Sequence[Operation],
     completed: int,
@@ -137,23 +145,25 @@ def _run_operations(
             progress(f"time is up: {len(sequence) - number + 1} operations are skipped")
             break
         began = time.monotonic()
-        try:
-            state, recovery = _run_operation(cluster, state, operation)
-            recorder.record(operation, recovery)
-        except SoakFailure as failure:
-            recorder.record(operation, None)
-            raise SoakFailure(f"operation {number}, {operation}: {failure}") from failure
+        state = state_after(state, operation)
+        # A repeated command meets what its first run has left, and must do no harm either.
+        for run, step in enumerate((operation, dataclasses.replace(operation, kill=None)), 1):
+            try:
+                recorder.record(step, _run_operation(belongings, state, step))
+            except SoakFailure as failure:
+                recorder.record(step, None)
+                raise SoakFailure(f"operation {number}, {step}, run {run}: {failure}") from failure
         seconds = round(time.monotonic() - began, 1)
         steps.append((str(operation), seconds))
         progress(f"{number:3}/{len(sequence)}  {operation!s:34} {seconds:7.1f} s")
     return state, steps
 
 
-def _run_operation(
-    cluster: SoakCluster, state: State, operation: Operation
-) -> tuple[State, Recovery]:
-    new_state = state_after(state, operation)
-    return new_state, operate(cluster, operation, new_state)
+def _run_operation(belongings: Belongings, new_state: State, operation: Operation) -> Recovery:
+    belongings.prepare(operation)
+    recovery = operate(belongings.soak, operation, new_state)
+    belongings.check(operation, new_state)
+    return recovery
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,13 +212,10 @@ class _Recorder:
 def _wait_for_writes(writers: Sequence[RestartingWriter]) -> None:
     """Wait until every writer has new acknowledged writes."""
     counts = [writer.acknowledged for writer in writers]
-    deadline = time.monotonic() + 120
-    while not all(
-        writer.acknowledged > count + 2 for writer, count in zip(writers, counts, strict=True)
-    ):
-        if time.monotonic() > deadline:
-            raise SoakFailure("writes are not acknowledged through every server")
-        time.sleep(0.5)
+    for _ in attempts(120):
+        if all(w.acknowledged > count + 2 for w, count in zip(writers, counts, strict=True)):
+            return
+    raise SoakFailure("writes are not acknowledged through every server")
 
 
 def _lost_writes(cluster: SoakCluster, writers: Sequence[RestartingWriter]) -> list[str]:
@@ -241,6 +248,7 @@ def _summary(result: Result, state: State) -> Iterator[str]:
         f"writes: {result.acknowledged} acknowledged, {len(result.lost)} lost,"
         f" {result.refused} refused"
     )
+    yield f"volumes: all {result.lines} lines were kept"
     yield f"provision verify: {result.checks} checks, {len(result.failed_checks)} failed"
     for line in (*result.lost, *result.failed_checks):
         yield f"  {line}"

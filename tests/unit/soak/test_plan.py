@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from tests.examples import examples
 from tests.soak.faults import FAULTS
 from tests.soak.model import KINDS, Limits, Operation, Service, State, initial_state, state_after
-from tests.soak.plan import closing, plan
+from tests.soak.plan import closing, parse, plan
 
 seeds = st.integers(0, 2**32)
 
@@ -103,6 +103,16 @@ def test_impossible_operations_are_refused() -> None:
         state_after(start, Operation("shrink", count=2))
     with pytest.raises(ValueError, match="none of activate, shrink is possible"):
         plan(1, 1, start, ["shrink", "activate"])
+
+
+def test_listed_steps_are_parsed_in_the_state_that_earlier_steps_leave() -> None:
+    start = State(Limits(), 3)
+    assert parse(["grow to 4", "replace node 4"], start) == [
+        Operation("grow", count=4),
+        Operation("replace", 4),
+    ]
+    with pytest.raises(ValueError, match="'replace node 4' is not possible"):
+        parse(["replace node 4"], start)
 
 
 def test_every_kind_of_operation_is_chosen() -> None:

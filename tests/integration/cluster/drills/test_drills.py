@@ -13,15 +13,18 @@ import subprocess
 import sys
 import uuid
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
 from tests.contract.cluster_outputs import DRILL
 from tests.contract.promises import assert_outputs_kept
+from tests.data_keepers import IMPORT_IMAGE, create_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine
+from tests.integration.cluster.existing.servers import eventually
 from tests.soak.cluster import SoakCluster
 from tests.soak.model import Limits, initial_state
-from tests.soak.plan import plan
+from tests.soak.plan import parse
 from tests.soak.run import soak
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
@@ -103,12 +106,28 @@ def test_the_next_drill_repairs_the_damage_of_a_killed_one(
     )
 
 
+@pytest.fixture
+def database(cluster: CommandLine) -> Iterator[None]:
+    """Run a service with a local volume."""
+    for number in (1, 2, 3):
+        cluster.on(number, IMPORT_IMAGE)
+    manager = partial(cluster.on, 1)
+    create_writer(manager, "db")
+    eventually(lambda: writer_node(manager, "db"), "db runs")
+    yield
+    manager("docker service rm db")
+
+
+@pytest.mark.usefixtures("database")
 @pytest.mark.parametrize("name", ["swarm-leader", "node-loss", "partition"])
 def test_a_drill_loses_no_writes_and_reports_plausible_times(
     cluster: CommandLine, name: str
 ) -> None:
     report = json.loads(cluster.run("drill", name, "--json", "-", timeout=1500).stdout)
     assert report["passed"], report
+    warning = report["moments"][0]["text"]
+    assert warning.startswith("warning: db.1 may move away from")
+    assert warning.endswith("its data in db_data")
     measurements = [measurement for measurement in report["measurements"] if measurement["minimum"]]
     assert any("run on other nodes" in measurement["name"] for measurement in measurements)
     assert all(measurement["seconds"] >= measurement["minimum"] for measurement in measurements)
@@ -126,10 +145,11 @@ def test_a_drill_refuses_an_unknown_node(cluster: CommandLine) -> None:
 
 def test_a_short_soak_test_passes(cluster: CommandLine) -> None:
     start = initial_state(Limits(most=3), nodes=3)
-    operations = ["deploy", "scale", "drain", "activate", "kill consul", "kill dockerd"]
+    steps = ["deploy green to 2", "drain node 3", "activate node 3", "kill dockerd node 3"]
     soak_cluster = SoakCluster(cluster.folder, cluster.cluster, cluster.folder / "soak.log")
-    sequence = plan(4, 5, start, operations)
+    sequence = parse(steps, start)
     result = soak(soak_cluster, ["up"], 4, start, sequence, progress=print)
     assert result.passed
     assert result.acknowledged > 0
-    assert len(result.steps) == 5
+    assert result.lines > 0
+    assert len(result.steps) == len(steps)
