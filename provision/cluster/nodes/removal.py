@@ -17,6 +17,7 @@ from provision.cluster.survey import effects
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import departure as swarm_departure
+from provision.cluster.swarm import pins
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import UsageError
 from provision.machines.driver import MachineState
@@ -114,6 +115,7 @@ def _destroy(operation: Operation, node: Node) -> None:
     cluster.endpoints.pop(node.name, None)
     cluster.declaration = cluster.declaration.without(node.name)
     cluster.save()
+    pins.release(operation, wait=0)  # An interrupted replacement may have pinned services to it.
     operation.progress(f"{node.name}: removed")
 
 
