@@ -24,7 +24,7 @@ from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.without_consul import refuse_dependent_settings, refuse_running_agents
-from provision.errors import MachineError, ProvisionError
+from provision.errors import ProvisionError
 from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
@@ -177,8 +177,8 @@ def propose(
         new=new_servers,
     )
     if install:
-        failures |= {name: _unknown(name, survey) for name in new_servers if name in survey.silent}
-        swarm.adapt(preview, survey, request)
+        failures |= {n: e for n, e in servers.unknown(cluster, survey).items() if n in new_servers}
+    swarm.adapt(preview, survey, request)
     refuse(preview, survey, install=install)
 
     states = {machine.name: machine.state for machine in machines} if present else {}
@@ -258,6 +258,7 @@ def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan
         all_changes.append(change)
         if change.program == "docker":
             all_effects += restart.of_restart(survey, [change.node])
+            all_effects += effects.of_temporary_containers(survey, change.node)
     return replace(plan, changes=all_changes, effects=all_effects)
 
 
@@ -274,15 +275,6 @@ def _drivers_view(cluster: Cluster) -> ClusterSpec:
     identity = store.ensure_identity() if store.identity_file.exists() else "new"
     return ClusterSpec(
         store.name, store.directory, "", store.private_key, None, cluster.driver_options, identity
-    )
-
-
-def _unknown(name: str, survey: Survey) -> MachineError:
-    return MachineError(
-        f"cannot find out what the server holds: {survey.silent[name]}; nothing was changed",
-        host=name,
-        hint="check that the user can log in with a key, use sudo without a password and run "
-        "python3 there, then run the same command again",
     )
 
 

@@ -146,6 +146,20 @@ def find_new(
     return {name: endpoints[name] for name in new_names if name in endpoints}, failures
 
 
+def unknown(cluster: Cluster, survey: Survey) -> dict[str, ProvisionError]:
+    """Return an error for each server that could not be surveyed."""
+    return {
+        name: MachineError(
+            f"cannot find out what the server holds: {reason}; nothing was changed on it",
+            host=name,
+            hint="check that the user can log in with a key, use sudo without a password and run "
+            "python3 there, then run the same command again",
+        )
+        for name, reason in survey.silent.items()
+        if name in names(cluster)
+    }
+
+
 def require_host_names(cluster: Cluster, survey: Survey) -> None:
     """Raise MachineError if a server's host name is not its name in the cluster.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from provision.cluster import (
     versions,
 )
 from provision.cluster.cluster import Cluster
+from provision.cluster.consul.settings import take_from_nodes
 from provision.cluster.creation import create_missing, prepare, raise_failures
 from provision.cluster.driver_choice import remove_failed_attempt
 from provision.cluster.images.bake import with_baked_images
@@ -142,8 +143,8 @@ def up(
         approve: called with a plan that removes or demotes nodes, before anything changes. It
             raises an error to refuse the plan.
         wait: seconds to wait until the tasks of a removed node run on other nodes.
-        consent: is asked about the effects of such a plan. Without it, ``approve`` must accept the
-            plan, and no volume that a service or container uses may be lost.
+        consent: is asked about the effects of such a plan, and about any loss of a volume in use.
+            Without it, ``approve`` must accept the plan, and no such volume may be lost.
 
     Raises:
         UsageError: the request is impossible, or the plan is refused; nothing was changed.
@@ -167,6 +168,9 @@ def up(
         cluster, plan, choice = proposal.cluster, proposal.plan, proposal.choice
         if plan.reduces:
             _ask(with_dry_run(proposal, sessions) if install else plan, approve, consent)
+        elif losses := [effect for effect in plan.effects if effect.loses_data]:
+            consent = consent or Consent()
+            replace(consent, yes=consent.yes or consent.delete_volumes).ask(losses)
         specs, has_consul = proposal.specs, cluster.has_consul
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
         if choice.reason:
@@ -283,8 +287,12 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
             hint="run `provision status` to see the machines, then `provision up` to continue",
         )
     if context.survey.silent:  # Machines that were stopped can be surveyed only now.
-        refuse(context.cluster, look(context.cluster, context.sessions))
+        survey = look(context.cluster, context.sessions)
+        raise_failures(servers.unknown(context.cluster, survey), "cannot be surveyed")
+        refuse(context.cluster, survey)
+        context.survey = Survey({**survey.nodes, **context.survey.nodes}, survey.silent)
     ownership.require_owner(context.cluster, context.sessions)
+    take_from_nodes(context.cluster, context.sessions, context.survey)
     preflight.warn(context.cluster.store, view, output.progress)
 
 

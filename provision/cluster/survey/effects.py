@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 
 from provision.agent.survey.stored import METRICS, may_hold_data
@@ -9,6 +10,8 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
 from provision.terminal import clean
+
+_ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
 
 def of_removal(
@@ -35,6 +38,18 @@ def of_removal(
         else:
             effects += _destruction(survey, name, force=force)
     return effects
+
+
+def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
+    """Return the volumes with files that Docker deletes when containers with --rm stop."""
+    node = survey.nodes.get(name)
+    temporary = {c.name for c in node.containers if c.is_temporary} if node else set()
+    return [
+        volume_effect("delete", volume, "Docker deletes it when the container stops")
+        for volume in volumes_on(survey, name)
+        if _ANONYMOUS.fullmatch(volume.name) and not volume.is_empty
+        if volume.containers and temporary.issuperset(volume.containers)
+    ]
 
 
 def volumes_on(survey: Survey, name: str) -> list[Volume]:

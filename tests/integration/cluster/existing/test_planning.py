@@ -70,6 +70,15 @@ def test_a_plan_shows_old_and_new_values_but_no_secrets(project: Project) -> Non
     assert f"container shop on {project.second.name}" in text
 
 
+def test_a_restart_that_deletes_an_anonymous_volume_is_refused(project: Project) -> None:
+    start = f"docker run --detach --rm --name cache --volume /d {data_keepers.IMAGE} sleep 9999"
+    project.first.run(f"{start} && docker exec cache touch /d/precious")
+    result = project.lab.run("up", "--yes", expect=2)
+    assert "used by container cache" in result.stderr
+    assert "--delete-volumes" in result.stderr
+    project.first.run("docker exec cache ls /d/precious && docker rm --force cache")
+
+
 def test_up_counts_all_nodes_after_it_has_restarted_them_one_by_one(project: Project) -> None:
     assert "2 nodes, " in project.lab.run("up").stdout
 
