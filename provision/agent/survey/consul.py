@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
+import sys
 from typing import Any, Dict, Mapping
 
 
@@ -9,7 +12,12 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
     """Return this part of the survey.
 
     Parameters:
-        request: the settings that the controller sent.
+        request: the role's ``program`` and its ``input``, so that the survey and the role reach the
+            same verdict. It is empty in a cluster without Consul.
         info: the Engine's ``/info``; empty if it is not known.
     """
-    return {}
+    if not request:
+        return {}
+    command = [sys.executable, "-I", "-S", "-c", request["program"]]
+    output = subprocess.check_output(command, input=request["input"].encode())
+    return dict(json.loads(output))

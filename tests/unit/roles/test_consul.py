@@ -168,6 +168,10 @@ def statuses(**stages: int) -> dict[str, Any]:
             "leader": "10.0.0.1:8300" if stage >= 0 else "",
             "leads": name == "n1" and stage >= 0,
             "rejected": False,
+            "foreign": False,
+            "data_dir": "/var/lib/consul",
+            "has_key": True,
+            "has_token": stage >= 2,
             "datacenters": ["dc1"] if stage >= 0 else [],
             "servers": ["n1", "n2", "n3"] if stage >= 0 else [],
         }
@@ -291,8 +295,22 @@ def test_security_is_never_disabled(play: Callable[..., str]) -> None:
 
 def test_a_cluster_with_other_tokens_is_refused(play: Callable[..., str]) -> None:
     secure_statuses = statuses(n1=3, n2=3, n3=3, n4=3)
-    secure_statuses["n2"]["rejected"] = True
-    assert "n2 is in a cluster that does not know" in play("preconditions.yml", secure_statuses)
+    secure_statuses["n2"] |= {"rejected": True, "has_token": False}
+    errors = play("preconditions.yml", secure_statuses)
+    assert "n2 is in a cluster that does not know" in errors
+    assert "cluster import" in errors
+
+
+def test_a_stopped_agent_with_other_secrets_is_refused(play: Callable[..., str]) -> None:
+    stopped = statuses(n1=-1, n2=-1, n3=-1, n4=-1)
+    stopped["n2"]["has_key"] = False
+    errors = play("preconditions.yml", stopped)
+    assert "n2 has neither the gossip key nor the tokens" in errors
+    assert "cluster import" in errors
+
+
+def test_no_hint_advises_deleting_data() -> None:
+    assert not re.search("empty|rm |delete", (ROLE / "tasks" / "preconditions.yml").read_text())
 
 
 def test_nodes_outside_the_limit_are_not_locked_out(play: Callable[..., str]) -> None:

@@ -14,6 +14,7 @@
     owner: root
     group: consul
     mode: "0640"
+  register: consul_copied_authority
 
 - name: Copy the server's certificate and key
   ansible.builtin.copy:
@@ -27,5 +28,6 @@
     - {src: -key.pem, dest: key.pem}
   loop_control:
     label: "{{ item.dest }}"
+  register: consul_copied_pair
   diff: false
   when: consul_is_server

@@ -10,7 +10,8 @@
 
 - name: Check the gossip key
   ansible.builtin.assert:
-    that: consul_gossip_key is match('^[A-Za-z0-9+/]{43}=$')
+    # An adopted Consul may have a key of 16 or 24 bytes.
+    that: consul_gossip_key is match('^([A-Za-z0-9+/]{43}=|[A-Za-z0-9+/]{32}|[A-Za-z0-9+/]{22}==)$')
     fail_msg: consul_gossip_key has to be 32 random bytes in base64. Create it with `consul keygen` and keep it in the inventory.
     quiet: true
 
@@ -33,21 +34,22 @@
   module_defaults:
     ansible.builtin.uri: {use_proxy: false}
   block:
-    - name: Read the status of the node
-      ansible.builtin.import_tasks: status.yml
+    - name: Read and check the status of the nodes
+      ansible.builtin.import_tasks: survey.yml
 
-    - name: Choose the security stages
-      ansible.builtin.import_tasks: choose_stages.yml
+    - name: Adopt a Consul that the role did not set up
+      ansible.builtin.include_tasks: adopt.yml
+      when: consul_foreign | length > 0
 
-    - name: Check the preconditions
-      ansible.builtin.import_tasks: preconditions.yml
-      any_errors_fatal: true
+    - name: Keep the original files
+      ansible.builtin.import_tasks: originals.yml
 
     - name: Configure and start Consul
       ansible.builtin.include_tasks: stage.yml
       loop: "{{ consul_stages }}"
       loop_control:
         loop_var: consul_stage
+      when: consul_foreign | length == 0  # In check mode, nothing has been adopted.
 
     - name: Let the node and its containers resolve names in Consul
       ansible.builtin.include_tasks: dns.yml

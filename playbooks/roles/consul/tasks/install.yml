@@ -5,6 +5,9 @@
 - name: Read the installed version of Consul
   ansible.builtin.import_tasks: version.yml
 
+- name: Look for an existing Consul
+  ansible.builtin.import_tasks: existing.yml
+
 - name: Create Consul's group
   ansible.builtin.group:
     name: consul
@@ -18,37 +21,46 @@
     home: "{{ consul_data_dir }}"
     create_home: false
     shell: /usr/sbin/nologin
+  when: not consul_found.has_user
 
-- name: Install the program
-  ansible.builtin.include_tasks: source.yml
-  when: consul_source != 'auto' or not consul_installed_version or consul_version | string | length > 0
+# A Consul that others set up keeps its program and service until adopt.yml replaces the service.
+- name: Install the program and its service
+  when: consul_found.origin != 'foreign'
+  block:
+    - name: Keep the original files
+      ansible.builtin.import_tasks: originals.yml
 
-# This comes after the installation, because the package sets different permissions.
-- name: Create Consul's directories
-  ansible.builtin.file:
-    path: "{{ item.path }}"
-    state: directory
-    owner: "{{ item.owner }}"
-    group: consul
-    mode: "0750"
-  loop:
-    - {path: /etc/consul.d, owner: root}
-    - {path: "{{ consul_data_dir }}", owner: consul}
-  loop_control:
-    label: "{{ item.path }}"
+    - name: Install the program
+      ansible.builtin.include_tasks: source.yml
+      when: consul_source != 'auto' or not consul_installed_version or consul_version | string | length > 0
 
-- name: Create the service
-  ansible.builtin.template:
-    src: "{{ consul_templates }}/consul.service.j2"
-    dest: /etc/systemd/system/consul.service
-    owner: root
-    group: root
-    mode: "0644"
-  register: consul_unit
+    # This comes after the installation, because the package sets different permissions.
+    - name: Create Consul's directories
+      ansible.builtin.file:
+        path: "{{ item.path }}"
+        state: directory
+        owner: "{{ item.owner }}"
+        group: consul
+        mode: "0750"
+      loop:
+        - {path: /etc/consul.d, owner: root}
+        - {path: "{{ consul_data_dir }}", owner: consul}
+      loop_control:
+        label: "{{ item.path }}"
+      when: item.owner == 'root' or not consul_found.adopted  # An adopted folder may also hold other files.
 
-- name: Enable the service
-  ansible.builtin.systemd_service:
-    name: consul
-    enabled: true
-    daemon_reload: "{{ consul_unit is changed }}"
-  when: not ansible_check_mode or consul_installed_version | length > 0
+    - name: Create the service
+      ansible.builtin.template:
+        src: "{{ consul_templates }}/consul.service.j2"
+        dest: /etc/systemd/system/consul.service
+        owner: root
+        group: root
+        mode: "0644"
+      register: consul_unit
+
+    - name: Enable the service
+      ansible.builtin.systemd_service:
+        name: consul
+        enabled: true
+        daemon_reload: "{{ consul_unit is changed }}"
+      when: not ansible_check_mode or consul_installed_version | length > 0

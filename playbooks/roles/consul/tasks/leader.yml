@@ -1,5 +1,10 @@
 ---
-# `provision bootstrap` recognizes this task by its name, and forms the swarm while it waits.
+# `provision bootstrap` reads this fact, and forms the swarm during the election.
+- name: Note that the servers have started
+  ansible.builtin.set_fact:
+    consul_started: true
+  run_once: true
+
 - name: Wait until there is a leader
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader

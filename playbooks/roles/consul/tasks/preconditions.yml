@@ -5,7 +5,7 @@
     that: consul_status.datacenters | difference([consul_datacenter]) | length == 0
     fail_msg: >-
       {{ inventory_hostname }} is in datacenter {{ consul_status.datacenters | join(', ') }}, not {{ consul_datacenter }}.
-      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
+      Nothing was changed. Set consul_datacenter to that name, or remove the node from the inventory.
     quiet: true
 
 - name: Check that the inventory contains all servers of the cluster
@@ -14,7 +14,7 @@
     fail_msg: >-
       {{ inventory_hostname }} is in a cluster with servers that are not in this inventory:
       {{ consul_status.servers | difference(groups['consul_servers']) | join(', ') }}.
-      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
+      Nothing was changed. Add these servers to the inventory, or remove the node from it.
     quiet: true
 
 - name: Check that the cluster accepts the tokens of this inventory
@@ -22,7 +22,28 @@
     that: not consul_status.rejected or consul_status.leader | length == 0 or consul_status.stage | int < 3
     fail_msg: >-
       {{ inventory_hostname }} is in a cluster that does not know the tokens of this inventory's consul_acl_seed.
-      Nothing was changed. To move the node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
+      Nothing was changed. {{ 'Its configuration has them, so they were lost in a restore: run `systemctl restart consul`
+      on the leader, ' ~ consul_status.leader ~ '.' if consul_status.has_token else consul_lost_secrets_hint }}
+    quiet: true
+
+- name: Check that an existing Consul keeps its data and its gossip key
+  ansible.builtin.assert:
+    that: not consul_status.foreign or (consul_status.has_key and consul_has_data_dir)
+    fail_msg: >-
+      {{ inventory_hostname }} has a Consul that the role did not set up, with its data in {{ consul_status.data_dir }}.
+      Nothing was changed. To adopt it, run `provision up`. With your own inventory, set consul_data_dir to that folder,
+      and consul_gossip_key to the first key in its file serf/local.keyring.
+    quiet: true
+  vars:
+    consul_has_data_dir: "{{ consul_status.data_dir == consul_data_dir | regex_replace('/+$', '') }}"
+
+# This also protects a cluster that is stopped or has no leader. One secret may differ, as during a rotation.
+- name: Check that the node has the secrets of this inventory
+  ansible.builtin.assert:
+    that: consul_status.has_key or consul_status.has_token or not consul_secure | bool
+    fail_msg: >-
+      The Consul of {{ inventory_hostname }} has neither the gossip key nor the tokens of this inventory.
+      Nothing was changed. {{ consul_lost_secrets_hint }}
     quiet: true
 
 - name: Check that TLS and ACLs stay enabled
@@ -38,7 +59,7 @@
     that: consul_leaders | length <= 1
     fail_msg: >-
       The nodes are in different clusters, whose leaders are {{ consul_leaders | join(', ') }}.
-      Nothing was changed. To move a node to this cluster, stop Consul on it and empty {{ consul_data_dir }}.
+      Nothing was changed. Remove the nodes of the other cluster from the inventory.
     quiet: true
   run_once: true
 

@@ -1,4 +1,31 @@
 ---
+- name: Check that no node is left behind at an earlier stage
+  ansible.builtin.assert:
+    that: consul_stages | length == 1 or consul_nodes | difference(ansible_play_hosts) | length == 0
+    fail_msg: >-
+      The next step towards TLS and ACLs would lock out {{ consul_nodes | difference(ansible_play_hosts) | join(', ') }}.
+      Repair the failure there, and run the same command again.
+    quiet: true
+  run_once: true
+
+- name: Validate the new configuration and keep the old one
+  ansible.builtin.command:
+    argv: "{{ consul_node_command }}"
+    stdin: "{{ consul_node_input | to_json }}"
+  vars:
+    consul_call: service.prepare
+    consul_arguments: {files: "{{ consul_files }}", data_dir: "{{ consul_found.data_dir }}", check: "{{ ansible_check_mode }}"}
+  register: consul_prepared
+  changed_when: false
+  check_mode: false
+  no_log: true
+
+- name: Check that the new configuration is safe
+  ansible.builtin.assert:
+    that: not (consul_prepared.stdout | from_json).problem
+    fail_msg: "{{ (consul_prepared.stdout | from_json).problem }}"
+    quiet: true
+
 - name: Copy the certificates
   ansible.builtin.import_tasks: certificates.yml
   when: consul_stage | int >= 1
@@ -10,7 +37,6 @@
     owner: root
     group: consul
     mode: "0640"
-    validate: consul validate -config-format=hcl %s
   # It contains the gossip key and tokens.
   diff: false
 
@@ -23,9 +49,7 @@
     mode: "0640"
 
 - name: Start the servers
-  ansible.builtin.systemd_service:
-    name: consul
-    state: started
+  ansible.builtin.import_tasks: start.yml
   when: consul_is_server
 
 # A client needs its token when it starts, to get its certificate.
@@ -36,21 +60,16 @@
     - not ansible_check_mode
 
 - name: Start the clients
-  ansible.builtin.systemd_service:
-    name: consul
-    state: started
+  ansible.builtin.import_tasks: start.yml
   when: not consul_is_server
 
-# The service touches /run/consul/started when it starts. Unlike a handler, comparing file times also detects an
-# upgraded binary and changes from an interrupted run. A new list of servers needs no restart.
-- name: List what changed since Consul started
-  ansible.builtin.command: >-
-    find /etc/consul.d /etc/systemd/system/consul.service /usr/local/bin/consul /usr/bin/consul
-    -not -type d -not -name join.hcl -cnewer /run/consul/started
-  register: consul_newer
-  changed_when: false
-  failed_when: false
-  check_mode: false
+# `provision plan` reads this fact. Comments and a new list of servers need no restart.
+- name: Decide whether the agent needs a restart
+  ansible.builtin.set_fact:
+    consul_needs_restart: >-
+      {{ consul_restart | bool or (consul_prepared.stdout | from_json).outdated
+         or (consul_prepared.stdout | from_json).started and (consul_copied_authority is changed or consul_copied_pair is changed) }}
+    consul_has_failed: false
 
 # The leader restarts last, so that there is only one election.
 - name: Restart outdated agents, one at a time
@@ -59,7 +78,11 @@
   loop_control:
     loop_var: consul_host
   run_once: true
-  when: consul_restart | bool or hostvars[consul_host].consul_newer.stdout | default('') | length > 0
+  when: hostvars[consul_host].consul_needs_restart | bool
+
+- name: Put the previous configuration back
+  ansible.builtin.include_tasks: roll_back.yml
+  when: consul_failed_hosts | length > 0
 
 - name: Wait until the cluster is healthy
   ansible.builtin.import_tasks: health.yml

@@ -1,5 +1,25 @@
 ---
-consul_templates: "{{ role_path }}/../../../templates"
+consul_templates: "{{ role_path }}/templates"
+
+# The command and the input that run the programs in files/node/ on a node, see run.py there.
+consul_node_command: [python3, -I, -S, -c, "{{ lookup('ansible.builtin.file', role_path ~ '/files/node/run.py') }}"]
+consul_node_input: {modules: "{{ consul_node_modules }}", call: "{{ consul_call }}", arguments: "{{ consul_arguments }}"}
+consul_node_modules:
+  hcl: "{{ lookup('ansible.builtin.file', role_path ~ '/files/node/hcl.py') }}"
+  agent: "{{ lookup('ansible.builtin.file', role_path ~ '/files/node/agent.py') }}"
+  service: "{{ lookup('ansible.builtin.file', role_path ~ '/files/node/service.py') }}"
+  adoption: "{{ lookup('ansible.builtin.file', role_path ~ '/files/node/adoption.py') }}"
+
+# The files that the role writes at the current stage.
+consul_files:
+  /etc/consul.d/consul.hcl: "{{ lookup('ansible.builtin.template', consul_templates ~ '/consul.hcl.j2') }}"
+  /etc/consul.d/join.hcl: "{{ lookup('ansible.builtin.template', consul_templates ~ '/consul-join.hcl.j2') }}"
+consul_service_file:
+  /etc/systemd/system/consul.service: "{{ lookup('ansible.builtin.template', consul_templates ~ '/consul.service.j2') }}"
+
+consul_lost_secrets_hint: >-
+  If this cluster's secrets are lost, run `provision cluster import --take-over FILE`, or `provision cluster reclaim`
+  without an export. With your own inventory, set consul_gossip_key and consul_acl_seed to the cluster's values.
 
 # Such as "1.8.7"; empty if Consul is not installed.
 consul_installed_version: >-
@@ -68,6 +88,10 @@ consul_statuses: >-
   {{ ansible_play_hosts | map('extract', hostvars) | selectattr('consul_status', 'defined')
      | map(attribute='consul_status') | list }}
 consul_running: "{{ consul_statuses | selectattr('leader') | list }}"
+consul_foreign: "{{ consul_statuses | selectattr('foreign') | list }}"
+consul_failed_hosts: >-
+  {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('consul_has_failed', 'defined')
+     | selectattr('consul_has_failed') | map(attribute='inventory_hostname') | list }}
 consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 
 # tasks/leader.yml replaces this value. Ansible needs one even for skipped tasks that are delegated to the leader.
