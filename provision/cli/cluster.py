@@ -196,6 +196,7 @@ def reclaim_(
     from provision.cluster.servers import read_servers
     from provision.cluster.sharing.reclaim import reclaim
 
+    settings(ctx).refuse_loss()
     project = settings(ctx).project
     with open_output(ctx) as output:
         cluster = reclaim(

@@ -34,6 +34,7 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     from provision.cluster.workspace import select_cluster, selected_cluster
     from provision.machines.store import ClusterStore
 
+    settings(ctx).refuse_loss()
     name = settings(ctx).cluster
     is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     try:

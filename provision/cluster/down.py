@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
+from provision.agent.survey.owner import MARK
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.creation import on_each_machine
 from provision.cluster.declaration import Declaration, DeclaredNode
@@ -20,6 +22,7 @@ from provision.cluster.survey.look import PARTS, look, split_by_state, with_disk
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, UsageError
 from provision.machines.composite import CompositeDriver
+from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import Driver, Machine, Progress
 from provision.machines.registry import driver_names, get_driver
 from provision.machines.store import ClusterStore
@@ -75,7 +78,7 @@ def down(
             raise no_such_cluster(store)
         created = [machine for machine in machines if machine.driver != "static"]
         if forget:
-            _refuse_orphans(cluster, sessions, created)
+            _refuse_orphans(cluster, created)
             ask(f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are.")
             _forget(store)
             return []
@@ -123,19 +126,44 @@ def down(
 def _look(
     cluster: Cluster, sessions: SessionPool, machines: Sequence[Machine], *, is_shown: bool
 ) -> Survey:
-    """Survey the machines that run, and refuse those that this workspace must not remove."""
+    """Survey the machines, and refuse those that this workspace must not remove."""
     endpoints, skip = split_by_state(cluster.endpoints, machines)
-    parts = [part for part in PARTS if part != "docker"] if is_shown else ["owner"]
+    parts = [part for part in PARTS if part != "docker"]
+    if not is_shown:
+        parts = ["owner"]
+        skip |= {machine.name: "" for machine in machines if machine.driver == "docker"}
     survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
     servers = [node.name for node in cluster.declaration.servers]
     try:
+        _refuse_replaced_containers(cluster, machines)
         owner.refuse_replaced_home(cluster, survey)
         # A machine is its creator's to remove, even if another cluster has adopted it.
         owner.refuse_foreign_nodes(cluster, [n for n in survey.nodes.values() if n.name in servers])
     except UsageError as error:
-        error.hint = f"{error.hint}; --forget removes only this workspace's files"
+        if cluster.endpoints:
+            error.hint = f"{error.hint}; --forget removes only this workspace's files"
         raise
     return with_disks(survey, cluster, machines, None) if is_shown else survey
+
+
+def _refuse_replaced_containers(cluster: Cluster, machines: Sequence[Machine]) -> None:
+    """Raise ReplacedHome if another workspace manages a container node now.
+
+    The mark is read from the disk, so this also works for stopped nodes and without the state.
+    """
+    store = cluster.store
+    for name in (machine.name for machine in machines if machine.driver == "docker"):
+        driver = cluster.driver
+        driver = driver.of(name) if isinstance(driver, CompositeDriver) else driver
+        mark = None
+        if isinstance(driver, DockerDriver):
+            with suppress(OSError, MachineError):  # A broken machine must be removable.
+                text = driver.disk(cluster.spec, name).read(MARK).decode(errors="replace")
+                mark = owner.Mark.load(text)
+        is_later = mark and mark.is_created and mark.taken_over > store.taken_over()
+        # Without its state, a workspace does not know that it has taken the cluster over itself.
+        if mark and is_later and (cluster.endpoints or not mark.home.endswith(f":{store.root}")):
+            raise owner.ReplacedHome.by(mark)
 
 
 def _effects(survey: Survey, created: Sequence[Machine], departure: Departure) -> list[Effect]:
@@ -158,7 +186,7 @@ def _question(name: str, created: Sequence[Machine], departure: Departure) -> st
     )
 
 
-def _refuse_orphans(cluster: Cluster, sessions: SessionPool, created: Sequence[Machine]) -> None:
+def _refuse_orphans(cluster: Cluster, created: Sequence[Machine]) -> None:
     """Refuse to forget saved volumes, or machines that no other workspace manages."""
     for effect in saved_volumes.of_removal(cluster.store):
         raise UsageError(
@@ -171,7 +199,7 @@ def _refuse_orphans(cluster: Cluster, sessions: SessionPool, created: Sequence[M
     # Vagrant's machines exist only through this workspace's files.
     if all(machine.driver == "docker" for machine in created):
         try:
-            owner.refuse_replaced_home(cluster, look(cluster, sessions, parts=["owner"]))
+            _refuse_replaced_containers(cluster, created)
         except owner.ReplacedHome:
             return
     raise UsageError(

@@ -64,8 +64,7 @@ class Quorum:
         if after.total < 1:
             raise UsageError(
                 f"cannot {doing}: no other {self.name} would remain",
-                hint="run `provision node promote` for another node first, or `provision down` to "
-                "remove the cluster",
+                hint="run `provision node promote` for another node first",
             )
         if after.tolerated < 0:
             raise UsageError(

@@ -135,7 +135,7 @@ def remove(engine: Engine, names: Sequence[str]) -> int:
         if machines := images[name].machines:
             raise UsageError(
                 f"the image {name} is used by machines: {', '.join(machines)}",
-                hint="run `provision down` to remove their cluster",
+                hint="keep the image as long as you need these machines",
             )
     for name in names:
         with docker_errors(f"remove image {name}"):

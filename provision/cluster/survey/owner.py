@@ -71,6 +71,17 @@ class Mark:
 class ReplacedHome(UsageError):
     """Another workspace has taken the cluster over."""
 
+    @classmethod
+    def by(cls, mark: Mark) -> ReplacedHome:
+        """Return the error for the home that a mark names."""
+        return cls(
+            f"cluster '{mark.cluster}' was taken over by {_line(mark.home)}, so this workspace is "
+            "no longer its home; nothing was changed",
+            hint="manage it there; to take it back, run `provision cluster export FILE` there and "
+            "`provision cluster import --take-over FILE` here, or `provision cluster reclaim` if "
+            "that workspace is lost",
+        )
+
 
 def request(cluster: Cluster, node: str) -> dict[str, Any]:
     """Return the settings that a node needs to read this part of the survey."""
@@ -181,13 +192,7 @@ def refuse_replaced_home(cluster: Cluster, survey: Survey) -> None:
     for node in survey.nodes.values():
         mark = mark_of(node)
         if mark and mark.taken_over > taken_over and is_own(cluster, node):
-            raise ReplacedHome(
-                f"cluster '{cluster.name}' was taken over by {_line(mark.home)}, so this workspace "
-                "is no longer its home; nothing was changed",
-                hint="manage it there; to take it back, run `provision cluster export FILE` there "
-                "and `provision cluster import --take-over FILE` here, or `provision cluster "
-                "reclaim` if that workspace is lost",
-            )
+            raise ReplacedHome.by(mark)
 
 
 def refuse_foreign_nodes(cluster: Cluster, nodes: Iterable[NodeSurvey]) -> None:

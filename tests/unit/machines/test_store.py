@@ -98,7 +98,7 @@ def test_a_damaged_state_has_a_location_and_a_hint(store: ClusterStore, content:
     with pytest.raises(DataError, match="damaged") as caught:
         store.read()
     assert str(store.state_file) in str(caught.value.at)
-    assert "labels" in (caught.value.hint or "")
+    assert "provision cluster reclaim" in (caught.value.hint or "")
 
 
 @pytest.mark.parametrize(

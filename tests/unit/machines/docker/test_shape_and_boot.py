@@ -81,9 +81,8 @@ def test_clusters_with_the_same_name_have_different_owners() -> None:
     require_owner("volume", "v", labels, lab("/other", ""))
     with pytest.raises(UsageError, match=r"another workspace: /home/\.provision") as caught:
         require_owner("volume", "v", labels, lab("/other", "2"))
-    assert "PROVISION_DIR=/home/.provision provision --cluster lab down" in (
-        caught.value.hint or ""
-    )
+    assert "set PROVISION_DIR=/home/.provision, or" in str(caught.value.hint)
+    assert "`provision cluster import FILE`" in str(caught.value.hint)
     with pytest.raises(UsageError, match="belongs to another workspace"):
         require_owner("volume", "v", {CLUSTER: "lab"}, lab("/home", "1"))
 
