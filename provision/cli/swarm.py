@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from provision.cli.context import common_options, complete_nodes
+from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import confirm, open_operation
 from provision.cli.output import steps, table
@@ -171,8 +171,8 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     """Upgrade Docker, one node at a time.
 
     Installs the newest Docker Engine in each node's package source. Upgrades workers first, then
-    managers, the leader last. Each node is drained before its upgrade, and has to be ready again
-    before the next node's upgrade starts.
+    managers, the leader last. Tasks move to other nodes first, except those with local data, which
+    stop and come back on their node. Each node has to be ready again before the next one starts.
 
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
@@ -227,7 +227,7 @@ def backup(
     """Save the swarm's state to a file.
 
     The backup contains nodes, services, networks, configs, secrets, and the certificate authority.
-    On the chosen manager, Docker and its containers stop for a few seconds.
+    Docker restarts on the chosen manager: tasks with local data stop for a moment, and others move.
 
     Keep FILE secret: anyone who has it can control the swarm. It is encrypted if you give a vault
     password; `ansible-vault decrypt` decrypts it to a .tar.gz archive.
@@ -275,12 +275,15 @@ def restore(
 
     One manager gets the state and becomes the leader. The other nodes join it. Refuses if a node
     belongs to another swarm, or if a manager still belongs to this one.
+
+    Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.backup import read_backup
     from provision.cluster.swarm.restore import prepare
     from provision.cluster.swarm.restore import restore as restore_swarm
 
+    settings(ctx).refuse_loss()
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )

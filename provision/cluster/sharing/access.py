@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.access.view import Finding, NoAnswer, Node
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.docker_tls import TlsFiles
@@ -65,7 +65,7 @@ def grant(
     Raises:
         UsageError: the cluster is incomplete or imported, or the name or a key is not valid.
     """
-    with Cluster.open_for_change(workspace, name) as cluster:
+    with ownership.open_owned(workspace, name) as cluster:
         cluster.require_machines()
         new_grant = Grants(cluster.store).add(person, ssh_keys)
         docker_tls.ensure(cluster)
@@ -98,7 +98,7 @@ def revoke(
         UsageError: the person has no access, or the cluster is imported.
         MachineError: Consul's secrets could not be replaced. Run the same command again.
     """
-    with Cluster.open_for_change(workspace, name) as cluster:
+    with ownership.open_owned(workspace, name) as cluster:
         grants = Grants(cluster.store)
         revoked_grant = grants.find(person)
         grants.mark_revoked(revoked_grant)

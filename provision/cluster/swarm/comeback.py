@@ -111,7 +111,7 @@ def bring_back(
         hold.release(operation, manager, identity)
     for volume in on_node(view, node, "end"):
         line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"
-        operation.progress(clean(f"{node.name}: warning: {line} {volume['kept']}"))
+        operation.progress(clean(f"warning: {node.name}: {line} {volume['kept']}"))
     if failures:
         raise MachineError(
             "Docker has restarted, but some containers do not start again:"
@@ -186,7 +186,7 @@ def _wait_for_tasks(
     if not returning:
         return
     names = ", ".join(str(task.slot) for task in returning)
-    operation.progress(f"{node.name}: waiting for {names} to run here again")
+    operation.progress(f"note: {node.name}: waiting for {names} to run here again")
     view, waiting = operation.view, dict.fromkeys(returning, "no manager answers")
     for _ in attempts(seconds):
         with suppress(NoAnswer):
@@ -198,7 +198,7 @@ def _wait_for_tasks(
                 if task.service_id not in services:
                     del waiting[task]
                 elif loss := _loss(task, current, identity):
-                    operation.progress(f"{node.name}: warning: {task.slot} {loss}")
+                    operation.progress(f"warning: {node.name}: {task.slot} {loss}")
                     del waiting[task]
                 elif f"{task.service}.{task.number or identity}" in without_volume:
                     waiting[task] = "it has not got its anonymous volume"
@@ -217,7 +217,7 @@ def _wait_for_tasks(
             hint="run `provision docker service ps SERVICE` to see why, and repair the service or "
             "scale it to 0",
         )
-    operation.progress(f"{node.name}: warning: {message}")
+    operation.progress(f"warning: {node.name}: {message}")
 
 
 def _loss(task: Returning, current: Mapping[str, Any] | None, identity: str) -> str:

@@ -65,7 +65,7 @@ def pause(operation: Operation, manager: Node, identity: str, rivals: Collection
     for entry in entries:
         change(operation, manager, entry.id, availability="pause", labels={HOLD_LABEL: identity})
     if entries:
-        operation.progress(f"{names_of(entries)}: paused, so that tasks wait for their data")
+        operation.progress(f"note: {names_of(entries)}: paused, so that tasks wait for their data")
 
 
 def release(operation: Operation, manager: Node, identity: str) -> None:
@@ -78,7 +78,7 @@ def release(operation: Operation, manager: Node, identity: str) -> None:
             operation, manager, entry.id, availability=availability, labels_to_remove=[HOLD_LABEL]
         )
     if entries:
-        operation.progress(f"{names_of(entries)}: no longer paused")
+        operation.progress(f"note: {names_of(entries)}: no longer paused")
 
 
 def awaited(entries: Sequence[Member]) -> list[Member]:

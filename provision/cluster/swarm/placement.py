@@ -114,7 +114,7 @@ def drain(
     for fate in plan:
         if fate.data and not fate.task.is_global:
             line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
-            operation.progress(f"{node.name}: warning: {clean(line)}")
+            operation.progress(f"warning: {node.name}: {clean(line)}")
     _apply_availability(operation, manager, node, identity, "drain")
     if wait is None:
         return
@@ -161,7 +161,7 @@ def wait_for_moves(
     """
     if slots:
         names = ", ".join(map(str, slots))
-        operation.progress(f"{node.name}: waiting for {names} to run on other nodes")
+        operation.progress(f"note: {node.name}: waiting for {names} to run on other nodes")
     view, polls_without_room = operation.view, 0
     for _ in attempts(seconds, POLL_INTERVAL):
         reasons, is_hopeless = pending_moves(view, manager, identity, slots, until_empty)

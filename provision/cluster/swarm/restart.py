@@ -92,7 +92,9 @@ def configure(
     )
     if str(operation.cluster.variables.get("docker_restart")).lower() in ("false", "no", "0"):
         for name in sorted(outdated.nodes):
-            operation.progress(f"{name}: Docker needs a restart, but docker_restart is false")
+            operation.progress(
+                f"warning: {name} needs a restart of Docker, but docker_restart is off"
+            )
         return
     with convert_no_answer():
         # This comes after the playbook, which may repair what kept an Engine from starting.
@@ -139,7 +141,7 @@ def resume(operation: Operation, names: Collection[str] = ()) -> None:
         try:
             _finish(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
-            operation.progress(f"{node.name}: warning: its restart cannot be finished: {error}")
+            operation.progress(f"warning: {node.name}: its restart cannot be finished: {error}")
 
 
 @contextmanager
@@ -191,7 +193,7 @@ def out_of_service(
 
 
 def _finish(operation: Operation, node: Node, wait: float) -> None:
-    operation.progress(f"{node.name}: finishing the interrupted restart of Docker")
+    operation.progress(f"note: {node.name}: finishing the interrupted restart of Docker")
     with _explain_state(operation, node):
         bring_back(operation, node, wait=wait)
 
@@ -332,7 +334,7 @@ def _take_out(
             message = f"not all its tasks run on other nodes: {'; '.join(reasons)}"
             if not force:
                 raise MachineError(message, host=node.name, hint="add --force to let them stop")
-            operation.progress(f"{node.name}: {message}; continuing anyway")
+            operation.progress(f"warning: {node.name}: {message}; continuing anyway")
 
     if rivals := {rival for fate in plan for rival in fate.rivals}:
         hold.change(operation, manager, identity, availability="pause", labels=labels)
@@ -347,7 +349,7 @@ def _take_out(
         moving = []
         hold.pause(operation, manager, identity, rivals)
     hold.change(operation, manager, identity, availability="drain", labels=labels)
-    operation.progress(f"{node.name}: drained")
+    operation.progress(f"note: {node.name}: drained")
     wait_for([Slot.of(task) for task in moving], until_empty=True)
 
 
@@ -359,8 +361,8 @@ def _explain_state(operation: Operation, node: Node) -> Iterator[None]:
             yield
     except KeyboardInterrupt:
         operation.progress(
-            f"{node.name}: it may stay drained, and other nodes paused, until you run the same "
-            "command again"
+            f"warning: {node.name} may stay drained, and other nodes paused, until you run the "
+            "same command again"
         )
         raise
     except ProvisionError as error:

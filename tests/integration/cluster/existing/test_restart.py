@@ -83,7 +83,6 @@ def swarm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Swarm]:
         manager.run(f"docker node update --availability active {manager.name}")
         eventually(lambda: "edge" in manager.run("docker ps"), "edge runs on both nodes")
         run_writer(worker.run, "plain")
-        worker.run(f"docker run --detach --rm --name scratch {IDLE}")
         yield Swarm(command_line(folder), manager, worker)
 
 
@@ -96,7 +95,6 @@ def test_adopting_a_swarm_restarts_one_engine_at_a_time_and_keeps_tasks_with_the
     output = cluster.run("up", "--no-consul", *PACKAGES, *servers).stdout
     steps = [
         f"will move: service web on {worker.name}",
-        f"will be deleted: container scratch on {worker.name} (it was started with --rm)",
         f"{worker.name}: waiting for web.1 to run on other nodes",
         f"{manager.name}: paused",
         f"{worker.name}: drained",
@@ -116,7 +114,9 @@ def test_adopting_a_swarm_restarts_one_engine_at_a_time_and_keeps_tasks_with_the
 
 def test_a_changed_setting_keeps_tasks_with_their_data_even_if_up_is_killed(swarm: Swarm) -> None:
     cluster, manager, worker = swarm.cluster, swarm.manager, swarm.worker
+    worker.run(f"docker run --detach --rm --name scratch {IDLE}")
     plan = cluster.run("plan", *LARGER_LOGS).stdout
+    assert f"container scratch on {worker.name} (it was started with --rm)" in plan
     assert f"service db on {worker.name} (stays with db_data)" in plan
     _kill_when_drained(cluster, "up", *LARGER_LOGS)
     assert swarm.availabilities() == {manager.name: "Pause", worker.name: "Drain"}

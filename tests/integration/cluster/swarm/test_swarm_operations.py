@@ -202,7 +202,8 @@ def test_a_rolling_restart_of_engines_keeps_services_running(lab: CommandLine) -
     names = {lab.node(number) for number in nodes(lab)}
     assert {change["node"] for change in changes if change["change"] == "restart"} == names
     assert {change["what"] for change in changes if change["change"] == "configure"} == {
-        "Configure Docker"
+        "Configure Docker",
+        "log-opts.max-file: 3 -> 2",
     }
     start_times = {name: _engine_start_time(name) for name in names}
     with _watch_process(command) as samples:

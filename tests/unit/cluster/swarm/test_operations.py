@@ -71,19 +71,6 @@ def row(identity: str, name: str, **manager: Any) -> dict[str, Any]:
     }
 
 
-def task(identity: str, service: str, node: str, state: str, error: str = "") -> dict[str, Any]:
-    desired = "running" if state in ("running", "pending") else "shutdown"
-    status = {"State": state, **({"Err": error} if error else {})}
-    return {
-        "ID": identity,
-        "CreatedAt": identity,
-        "ServiceID": service,
-        "NodeID": node,
-        "DesiredState": desired,
-        "Status": status,
-    }
-
-
 def test_the_first_manager_that_answers_is_asked() -> None:
     nodes = view(n1=info("locked", False), n2=info("active", True), n3=info("active", False))
     assert answering_manager(nodes).name == "n2"
