@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -14,8 +14,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from provision.errors import ProvisionError
+from provision.terminal import clean
 
 if TYPE_CHECKING:
+    from provision.cluster.machine_lookup import ClusterMachine
     from provision.cluster.project_file import ProjectFile
     from provision.report.record import CommandRecord
 
@@ -51,48 +53,77 @@ class Settings:
     color: bool | None = None
     record: CommandRecord | None = None
     ansible_errors: bool = False
+    _warnings: set[str] = field(default_factory=set, init=False)
 
     @property
     def cluster(self) -> str:
         """Return the name of the cluster that commands use."""
-        return self.named or self._default
+        return self.named or self.default
 
     @cached_property
     def workspace(self) -> Path:
         """Return the folder with the cluster's state.
 
-        A cluster in another folder is only used if the user has selected it by name.
+        A cluster in another workspace is only used if it is selected by name. In a project with its
+        own ``.provision``, the name in provision.yaml is not enough for that.
 
         Raises:
             UsageError: the folder is not trusted.
         """
-        from provision.cluster.workspace import workspace
+        from provision.cluster.workspace import own_workspace, workspace
 
-        is_selected = self.named is not None or self._default != DEFAULT_CLUSTER
-        return workspace(self.cluster if is_selected else None)
+        if self.named is None and self.default == DEFAULT_CLUSTER:
+            return workspace()
+        if self.is_selected or own_workspace() is None:
+            return workspace(self.cluster)
+        from provision.cli.other_project import declared_workspace
 
-    @property
+        return declared_workspace(self, self.cluster)
+
+    @cached_property
     def project(self) -> ProjectFile:
         """Return the current folder's provision.yaml, if it declares the selected cluster.
 
         Raises:
             DataError: the file is not valid.
+            UsageError: it would replace the settings of another project's cluster.
         """
-        from provision.cluster.project_file import ProjectFile
+        from provision.cli.other_project import applicable_file
 
-        return self._project if self.cluster == self._default else ProjectFile()
+        return applicable_file(self)
 
     @cached_property
-    def _project(self) -> ProjectFile:
+    def file(self) -> ProjectFile:
+        """Return the current folder's provision.yaml, whichever cluster it declares."""
         from provision.cluster.project_file import read_project_file
 
         return read_project_file(Path.cwd())
 
     @cached_property
-    def _default(self) -> str:
+    def default(self) -> str:
+        """Return the name of the cluster that commands use without --cluster."""
         from provision.cluster.workspace import selected_cluster
 
-        return self._project.name or selected_cluster() or DEFAULT_CLUSTER
+        return self.file.name or selected_cluster() or DEFAULT_CLUSTER
+
+    @property
+    def is_selected(self) -> bool:
+        """Return whether --cluster, PROVISION_CLUSTER or `provision use` names the cluster."""
+        from provision.cluster.workspace import selected_cluster
+
+        return self.named is not None or (self.file.name is None and bool(selected_cluster()))
+
+    def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
+        """Call this before a command removes nodes or data; see ``other_project.refuse_loss``."""
+        from provision.cli.other_project import refuse_loss
+
+        refuse_loss(self, machines)
+
+    def warn(self, text: str) -> None:
+        """Print a warning once. Shell completion prints none."""
+        if text not in self._warnings and click.get_current_context(silent=True):
+            self._warnings.add(text)
+            click.secho(clean(f"warning: {text}"), fg="yellow", err=True)
 
     def with_cluster(self, text: str) -> str:
         """Add --cluster to the ``provision`` commands in a text, if the user named a cluster."""
@@ -103,6 +134,9 @@ class Settings:
     @property
     def colored(self) -> bool:
         return sys.stdout.isatty() if self.color is None else self.color
+
+
+_latest = [Settings()]
 
 
 def settings(ctx: click.Context) -> Settings:
@@ -150,6 +184,12 @@ def _disable_color(ctx: click.Context, _: click.Parameter, value: bool) -> None:
     if value or os.environ.get("NO_COLOR"):
         settings(ctx).color = False
         ctx.color = False
+    _latest[:] = [settings(ctx)]
+
+
+def color() -> bool | None:
+    """Return ``Settings.color``. Unlike click's context, this is available in every thread."""
+    return _latest[0].color
 
 
 def common_options(function: F) -> F:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from provision.cli.context import DEFAULT_CLUSTER, common_options, settings
+from provision.cli.context import DEFAULT_CLUSTER, Settings, common_options, settings
 from provision.cli.output import steps
 from provision.errors import UsageError
 
@@ -58,9 +58,14 @@ _FILES = {
     type=click.Choice(list(_FILES)),
     help="Also write an inventory, a playbook, or a CI file that tests the playbook. Repeatable.",
 )
+@click.option(
+    "--join",
+    is_flag=True,
+    help="Let this project change and remove the cluster, although another project created it.",
+)
 @common_options
 @click.pass_context
-def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> None:
+def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], join: bool) -> None:
     """Write a provision.yaml that declares a cluster.
 
     `up`, `plan` and `bootstrap` read it from the current folder. Their options override it.
@@ -75,9 +80,17 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
 
     copies = {path: source for kind in kinds for path, source in _FILES[kind].items()}
     is_new, cluster = not Path(FILE).exists(), None
-    if not is_new and not copies:
+    if not is_new and not copies and not join:
         hint = "edit it, or run this command in another folder to declare another cluster"
         raise UsageError(f"{FILE} exists", hint=hint)
+    if join:
+        name = name or settings(ctx).cluster
+        if (shared := _existing_cluster(name)) is None:
+            raise UsageError(
+                f"there is no cluster '{name}' to join", hint="run `provision ls` to list clusters"
+            )
+        if not is_new:
+            _settle_project(settings(ctx), shared, join=True, is_named=True)
     if is_new:
         folder = re.sub(r"[^a-z0-9]+", "-", Path.cwd().name.lower())[:40].strip("-")
         name = name or settings(ctx).named
@@ -90,7 +103,8 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
         _write(path, resource(source).read_text(encoding="utf-8"))
     if cluster:
         click.echo(f"{FILE} has the settings of the existing cluster '{cluster.name}'")
-        machines = cluster.shape.as_created().named
+        _settle_project(settings(ctx), cluster, join=join, is_named=bool(name))
+        machines = [node for node in cluster.declaration.nodes if not node.is_numbered]
         omitted_machines = [machine.name for machine in machines if destination(machine) is None]
         if omitted_machines:
             click.echo(
@@ -100,6 +114,25 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...]) -> 
         steps([("provision plan", "show what `provision up` would change")])
     elif is_new:
         steps([("provision up", "create the cluster")])
+
+
+def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named: bool) -> None:
+    """Add the current folder to the projects of another project's cluster, or warn."""
+    from provision.cli.other_project import OtherProject
+    from provision.cluster.project_folders import is_declared, record
+
+    other = OtherProject.of(cluster.store)
+    if other is None:
+        return
+    # A user who has tried `up` in some folder now gives the cluster its first declaration.
+    if join or (is_named and not other.is_apart and not is_declared(cluster.store)):
+        record(cluster.store, add=True)
+        click.echo(f"{other}; now it belongs to this folder, too")
+    else:
+        options.warn(
+            f"{other}; set another name in the file for a cluster of your own, or run "
+            f"`provision init {cluster.name} --join` to share this one"
+        )
 
 
 def _write(path: str, text: str) -> None:
@@ -146,23 +179,25 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     Machines that provision.yaml cannot describe are omitted. `up` keeps those machines.
     """
     from provision.cluster.project_file import stored_variables
+    from provision.cluster.request import default_managers
     from provision.cluster.servers import destination
-    from provision.cluster.shape import default_managers
     from provision.machines.registry import effective_options
     from provision.machines.releases import is_codename
 
-    shape = cluster.shape.as_created()
-    values: dict[str, Any] = {"name": cluster.name, "nodes": shape.nodes or None}
+    declaration = cluster.declaration
+    values: dict[str, Any] = {"name": cluster.name, "nodes": len(declaration.numbered) or None}
     # `up` keeps an even number of managers, but refuses to create one.
-    if shape.managers % 2 and shape.managers != default_managers(shape.total):
-        values["managers"] = shape.managers
-    if shape.nodes:
-        images = {shape.releases.get(number, shape.image) for number in shape.counted}
+    managers = len(declaration.managers)
+    if managers % 2 and managers != default_managers(len(declaration.nodes)):
+        values["managers"] = managers
+    if declaration.numbered:
+        defaults = declaration.defaults
+        images = {node.image or defaults.image for node in declaration.numbered}
         image = images.pop() if len(images) == 1 else None
-        cpus = int(shape.cpus) if shape.cpus == int(shape.cpus) else shape.cpus
-        values |= {"cpus": cpus, "memory": shape.memory, "disk": shape.disk}
+        cpus = int(defaults.cpus) if defaults.cpus == int(defaults.cpus) else defaults.cpus
+        values |= {"cpus": cpus, "memory": defaults.memory, "disk": defaults.disk}
         values["release" if image and is_codename(image) else "image"] = image
-        values["subnet"] = shape.subnet
+        values["subnet"] = declaration.subnet
     driver = cluster.driver.name
     if driver not in ("docker", "static"):
         values["driver"] = driver
@@ -173,10 +208,15 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
         for key, value in cluster.driver_options.items()
         if local_options.get(key) != value
     }
-    values["servers"] = list(filter(None, map(destination, shape.named)))
-    values["consul"] = {"secure": False} if shape.insecure_consul else {}
-    values["consul"] |= {} if shape.has_consul else {"enabled": False}
-    switches = {"autolock": shape.autolock, "drain_managers": shape.drain_managers or None}
+    values["servers"] = [
+        text for node in declaration.servers if not node.is_numbered and (text := destination(node))
+    ]
+    values["consul"] = {"secure": False} if declaration.insecure_consul else {}
+    values["consul"] |= {} if declaration.has_consul else {"enabled": False}
+    switches = {
+        "autolock": declaration.autolock,
+        "drain_managers": declaration.drain_managers or None,
+    }
     values["swarm"] = {key: value for key, value in switches.items() if value is not None}
     values["variables"] = stored_variables(cluster.store)
     return {key: value for key, value in values.items() if value not in (None, [], {})}

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from provision.cli.context import settings
+from provision.cli.context import color, settings
 from provision.terminal import clean
 
 _lock = threading.Lock()
@@ -21,7 +21,7 @@ def progress(machine: str, line: str) -> None:
     """
     with _lock:
         prefix = click.style(f"{clean(machine)}: ", fg="cyan") if machine else ""
-        click.echo(f"{prefix}{clean(line)}")
+        click.echo(f"{prefix}{clean(line)}", color=color())
 
 
 def heading(text: str) -> None:

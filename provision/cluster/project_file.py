@@ -36,6 +36,7 @@ _TYPE_NAMES = {
 _SHAPE_KEYS = ("nodes", "managers", "cpus", "memory", "disk", "release", "image", "subnet")
 _SIZES = {"cpus": sizes.cpu_count, "memory": sizes.memory_mib, "disk": sizes.disk_gib}
 _SWARM_SHAPE_KEYS = ("autolock", "drain_managers")
+_SWITCHES = {"true": True, "yes": True, "false": False, "no": False}
 _ROLES = ("docker", "consul", "swarm", "monitoring")
 
 
@@ -45,11 +46,12 @@ class ProjectFile:
 
     Parameters:
         name: the cluster's name, or None.
-        shape: values of the options that describe a cluster, as for ``up``.
+        shape: the values that it has for the fields of ``ClusterRequest``.
         servers: existing servers and inventories.
         driver_options: options of the driver.
         variables: extra variables of the playbooks.
         exists: whether the file exists. If not, the cluster keeps its stored variables.
+        folder: where the command looks for copies of the shipped roles first.
     """
 
     name: str | None = None
@@ -59,6 +61,7 @@ class ProjectFile:
     driver_options: Mapping[str, str] = field(default_factory=dict)
     variables: Mapping[str, Any] = field(default_factory=dict)
     exists: bool = False
+    folder: Path | None = None
 
     def store_variables(self, store: ClusterStore) -> None:
         """Add the variables to the cluster's inventory, so that later playbooks use them, too."""
@@ -96,13 +99,22 @@ def read_project_file(folder: Path) -> ProjectFile:
             at=Location(FILE),
             hint="write `consul: {enabled: false}` for a cluster without Consul",
         )
+    # As variables, these switches would override the options of the command line.
+    own_variables = dict(values.get("variables", {}))
+    for section, key, name in (
+        (swarm, "autolock", "swarm_autolock"),
+        (consul, "secure", "consul_secure"),
+    ):
+        if (switch := _SWITCHES.get(str(own_variables.get(name)).lower())) is not None:
+            section.setdefault(key, switch)
+            del own_variables[name]
     if "enabled" in consul:
         shape["has_consul"] = consul.pop("enabled")
     if "secure" in consul:
         shape["insecure_consul"] = not consul.pop("secure")
     shape |= {key: swarm.pop(key) for key in _SWARM_SHAPE_KEYS if key in swarm}
     variables = {
-        **values.get("variables", {}),
+        **own_variables,
         **{f"docker_{key}": value for key, value in values.get("docker", {}).items()},
         **{f"consul_{key}": value for key, value in consul.items()},
         **{f"swarm_{key}": value for key, value in swarm.items()},

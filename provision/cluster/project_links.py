@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from provision.cluster.project_folders import linked_folders, record
 from provision.cluster.workspace import links_folder
 from provision.machines.places import INVENTORY, LINKS_MARKER, WORKSPACE, cluster_folder
 from provision.machines.store import ClusterStore
@@ -42,20 +43,25 @@ def linked(store: ClusterStore) -> Iterator[None]:
     """Link to a locked cluster at the end of the block, if the block has written to it.
 
     The link is also useful after an error, to look at the nodes. A refused command creates none.
+    A cluster without a project gets the current folder as its project, a new one at once.
     """
+    if not store.state_file.exists():
+        with suppress(OSError):
+            record(store)
     try:
         yield
     finally:
         with suppress(OSError):
-            is_saved = store.has_written and store.state_file.exists()
-            if is_saved and (folder := links_folder(store.root)):
-                _link(store, folder)
+            if store.has_written and store.state_file.exists():
+                record(store)
+                if folder := links_folder(store.root):
+                    _link(store, folder)
 
 
 @contextmanager
 def unlinked(store: ClusterStore) -> Iterator[None]:
     """Remove the links to a cluster at the end of the block if it no longer exists."""
-    folders = _linked_folders(store)
+    folders = linked_folders(store)
     try:
         yield
     finally:
@@ -85,7 +91,7 @@ def _link(store: ClusterStore, folder: Path) -> None:
             link.unlink(missing_ok=True)
             if target.exists():
                 link.symlink_to(target)
-    if folder not in _linked_folders(store):
+    if folder not in linked_folders(store):
         store.links.touch(mode=0o600)
         with store.links.open("ab") as file:
             file.write(os.fsencode(folder) + b"\n")
@@ -130,10 +136,3 @@ def _unlink(store: ClusterStore, folder: Path) -> None:
     (folder / "clusters").rmdir()  # This fails if there are other clusters.
     if {path.name for path in folder.iterdir()} == _FILES.keys():
         shutil.rmtree(folder.rename(tempfile.mkdtemp(dir=folder.parent, prefix=f"{WORKSPACE}-")))
-
-
-def _linked_folders(store: ClusterStore) -> list[Path]:
-    try:
-        return [Path(os.fsdecode(line)) for line in store.links.read_bytes().splitlines()]
-    except OSError:
-        return []

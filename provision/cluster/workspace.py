@@ -105,9 +105,19 @@ def select_cluster(name: str | None) -> None:
     whole_file.write(file, f"{name}\n", mode=whole_file.ORDINARY)
 
 
+def own_workspace() -> Path | None:
+    """Return the ``.provision`` in which the current project keeps its state, if it has one."""
+    return None if os.environ.get(VARIABLE) else _project_folder()
+
+
+def keeps_state(folder: Path) -> bool:
+    """Return whether a folder has its own ``.provision``."""
+    return _is_project(folder / WORKSPACE)
+
+
 def _project_folder() -> Path | None:
     for folder in (Path.cwd(), *Path.cwd().parents):
-        if _is_project(folder / WORKSPACE):
+        if keeps_state(folder):
             return folder / WORKSPACE
     return None
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 import click
 import pytest
 
 from provision.cli.app import COMMANDS, cli
 from provision.cli.context import CLUSTER_COMMANDS, Settings
+from provision.cli.output import progress
 
 
 def command_paths(group: click.Group, above: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -79,3 +82,20 @@ def test_suggested_commands_contain_the_cluster_option() -> None:
         "PAGE=two provision --cluster demo deploy example, provision-x"
     )
     assert Settings().with_cluster(hint) == hint
+
+
+def test_no_color_applies_to_progress_from_other_threads(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def output_on_terminal(*arguments: str) -> str:
+        parse(["down"], arguments)
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(progress, "node-1", "removed").result()
+        return capsys.readouterr().out
+
+    monkeypatch.delenv("NO_COLOR", raising=False)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    assert output_on_terminal("--no-color") == "node-1: removed\n"
+    assert "\x1b[36m" in output_on_terminal()
+    monkeypatch.setenv("NO_COLOR", "1")
+    assert output_on_terminal() == "node-1: removed\n"
