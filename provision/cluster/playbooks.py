@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.project_roles import copies_for
 from provision.errors import EXIT_ABORTED, MachineError
 from provision.inventory import Inventory
 from provision.playbook import load_playbook
+from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.report.results import failure_message
 from provision.resources import resource
 from provision.runner.catalog import catalog
@@ -23,6 +27,7 @@ from provision.runner.events import (
 )
 from provision.runner.options import RunOptions
 from provision.runner.run import run
+from provision.terminal import clean
 from provision.transport.session import Sessions
 
 TASK_TIMEOUT = 3600.0
@@ -35,6 +40,8 @@ CONTROLLER_FILES = (
     "registry_tls_files",
 )
 """Inventory variables with paths on this machine. Playbooks copy these files to the nodes."""
+
+_announced_copies: set[Path] = set()
 
 
 @dataclass(eq=False)
@@ -61,6 +68,7 @@ def run_playbooks(
     variables: Mapping[str, Any] | None = None,
     limit: Sequence[str] = (),
     hint: str = "",
+    roles: Mapping[str, Path] | None = None,
 ) -> RunFinished:
     """Run ``playbooks/NAME.yml`` for each name, over the cluster's inventory.
 
@@ -68,6 +76,7 @@ def run_playbooks(
         sessions: open SSH sessions, which stay open. By default, the run opens its own.
         limit: names of the nodes on which to run; empty for all.
         hint: an additional hint for failures.
+        roles: copies that replace shipped roles. The default is those of the cluster's project.
 
     Raises:
         PlaybookFailed: a task failed on a node. The message contains the task and its error.
@@ -75,7 +84,11 @@ def run_playbooks(
         KeyboardInterrupt: the user stopped the run.
     """
     modules = catalog()
-    playbooks = [load_playbook(resource("playbooks", f"{name}.yml"), modules) for name in names]
+    roles = copies_for(cluster.store, cluster.project.folder) if roles is None else roles
+    playbooks = [
+        load_playbook(resource("playbooks", f"{name}.yml"), modules, replaced_roles=roles)
+        for name in names
+    ]
     inventory = cluster.inventory()
     options = RunOptions(
         check=check,
@@ -83,8 +96,11 @@ def run_playbooks(
         limit=",".join(limit) or None,
         pending_handlers=cluster.store.pending_handlers,
         task_timeout=TASK_TIMEOUT,
+        replaced_roles=roles,
     )
     failures = _Failures()
+    if roles:
+        subscribers = [*subscribers, _CopyNotes(roles, subscribers)]
     finished = run(
         playbooks, inventory, options, sessions=sessions, subscribers=[*subscribers, failures]
     )
@@ -126,6 +142,24 @@ class Changes:
             self._paths[event.task_id] = event.path
         elif isinstance(event, HostFinished) and event.status is Status.CHANGED:
             self.by_host.setdefault(event.host, []).append(self._paths[event.task_id])
+
+
+class _CopyNotes:
+    """Say once per command that a copy of a role runs."""
+
+    def __init__(self, roles: Mapping[str, Path], others: Sequence[Subscriber]) -> None:
+        self._copies = set(roles.values())
+        self._outputs = [s for s in others if isinstance(s, CommandOutput | PhaseOutput)]
+
+    def __call__(self, event: Event) -> None:
+        role = event.task.role if isinstance(event, TaskStarted) and event.task else None
+        if role and role.path in self._copies and role.path not in _announced_copies:
+            _announced_copies.add(role.path)
+            note = f"note: using the project's copy of the role {role.path.name}: {role.path}"
+            if self._outputs:
+                self._outputs[0].progress("", note)
+            else:
+                logging.getLogger(__name__).warning("%s", clean(note))
 
 
 class _Failures:

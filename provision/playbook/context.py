@@ -58,6 +58,7 @@ class LoadState:
         import_role: the function ``roles.import_role``. Roles contain tasks, and tasks can import
             roles, so ``tasks.py`` gets it from here to avoid an import cycle.
         extra_vars: the variables of the command line.
+        replaced_roles: folders that replace the roles of these names, wherever those are.
         play_vars, vars_files: the variables and variable files of the play that is being read.
         handlers: the handlers of imported roles.
         roles: the roles of the play so far, in order.
@@ -72,6 +73,7 @@ class LoadState:
     read: ReadYaml = load_yaml
     errors: ErrorCollector = field(default_factory=ErrorCollector)
     extra_vars: Mapping[str, Any] = field(default_factory=dict)
+    replaced_roles: Mapping[str, Path] = field(default_factory=dict)
     play_vars: Mapping[str, Any] = field(default_factory=dict)
     vars_files: Sequence[Any] = ()
     handlers: list[Node] = field(default_factory=list)

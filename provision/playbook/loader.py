@@ -45,6 +45,7 @@ def load_playbook(
     errors: ErrorCollector | None = None,
     extra_vars: Mapping[str, Any] | None = None,
     deferred: list[PlaybookError] | None = None,
+    replaced_roles: Mapping[str, Path] | None = None,
 ) -> Playbook:
     """Load a playbook with everything that it imports.
 
@@ -55,13 +56,21 @@ def load_playbook(
         errors: collects errors instead of raising them. The result is then incomplete.
         extra_vars: the variables of the command line, which names of roles and imports can use.
         deferred: as for ``ErrorCollector``.
+        replaced_roles: absolute paths of folders that replace the roles of these names.
 
     Raises:
         PlaybookError: the playbook has errors.
     """
     collector = errors or ErrorCollector(deferred)
     state = LoadState(
-        catalog, path.parent, import_role, roles_path, read, collector, extra_vars or {}
+        catalog,
+        path.parent,
+        import_role,
+        roles_path,
+        read,
+        collector,
+        extra_vars or {},
+        replaced_roles or {},
     )
     plays: list[Play] = []
     with _reporting_errors(state, path, raising=errors is None):
@@ -87,6 +96,7 @@ def load_tasks(
     errors: ErrorCollector | None = None,
     variables: Mapping[str, Any] | None = None,
     deferred: list[PlaybookError] | None = None,
+    replaced_roles: Mapping[str, Path] | None = None,
 ) -> TaskList:
     """Load a task file for include_tasks. ``search.find_task_file`` returns its path.
 
@@ -96,14 +106,21 @@ def load_tasks(
         handlers: whether the tasks are handlers.
         base: the playbook's folder. The default is the folder of the file.
         variables: variables that names of roles and imports can use.
-        catalog, roles_path, read, errors, deferred: as for ``load_playbook``.
+        catalog, roles_path, read, errors, deferred, replaced_roles: as for ``load_playbook``.
 
     Raises:
         PlaybookError: the file has errors.
     """
     collector = errors or ErrorCollector(deferred)
     state = LoadState(
-        catalog, base or path.parent, import_role, roles_path, read, collector, variables or {}
+        catalog,
+        base or path.parent,
+        import_role,
+        roles_path,
+        read,
+        collector,
+        variables or {},
+        replaced_roles or {},
     )
     context = TaskListContext(file=path, settings=settings, role=role, handlers=handlers)
     tasks = TaskList()
@@ -132,6 +149,7 @@ def load_role(
     read: ReadYaml = load_yaml,
     variables: Mapping[str, Any] | None = None,
     deferred: list[PlaybookError] | None = None,
+    replaced_roles: Mapping[str, Path] | None = None,
 ) -> LoadedRole:
     """Load a role with its dependencies for include_role.
 
@@ -143,13 +161,20 @@ def load_role(
         within: the role of the including task.
         validate: whether to validate variables against the role's argument specs.
         variables: as for ``load_tasks``.
-        catalog, roles_path, read, deferred: as for ``load_playbook``.
+        catalog, roles_path, read, deferred, replaced_roles: as for ``load_playbook``.
 
     Raises:
         PlaybookError: the role does not exist or has errors.
     """
     state = LoadState(
-        catalog, base, import_role, roles_path, read, ErrorCollector(deferred), variables or {}
+        catalog,
+        base,
+        import_role,
+        roles_path,
+        read,
+        ErrorCollector(deferred),
+        variables or {},
+        replaced_roles or {},
     )
     use = RoleUse(
         name=name,

@@ -143,7 +143,7 @@ def read_role(use: RoleUse, state: LoadState) -> LoadedRole:
         PlaybookError: the role or one of its files does not exist, or the role depends on itself.
     """
     path, collection = find_role(
-        use.name,
+        str(state.replaced_roles.get(use.name, use.name)),
         base=state.base,
         roles_path=state.roles_path,
         parents=use.parents,

@@ -43,6 +43,7 @@ class RunOptions:
             run. With None, they are not saved.
         resume_handlers: Run the handlers in that file. False discards them.
         roles_path: Folders with roles, after the playbook's own.
+        replaced_roles: Absolute paths of folders that replace the roles of these names.
         host_key_checking: Whether to check host keys, unless a variable says otherwise.
         connection_variables: Defaults for connection variables. Variables and keywords override
             them.
@@ -91,6 +92,7 @@ class RunOptions:
     pending_handlers: Path | None = None
     resume_handlers: bool = True
     roles_path: Sequence[Path] = ()
+    replaced_roles: Mapping[str, Path] = field(default_factory=dict)
     host_key_checking: bool = True
     connection_variables: Mapping[str, Any] = field(default_factory=dict)
     gather_facts: bool = True

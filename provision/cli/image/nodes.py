@@ -66,6 +66,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     """
     from provision.cli.console import open_output
     from provision.cluster.images.bake import bake as build_image
+    from provision.cluster.project_roles import copies_in
 
     with open_output(ctx) as output:
         baked = build_image(
@@ -74,6 +75,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
             progress=output.progress,
             subscribers=[output],
             force=force,
+            roles=copies_in([Path.cwd()]),
         )
     click.echo(f"{baked.image}: {'built' if baked.is_new else 'exists (--force builds it again)'}")
     steps([("provision up", "create nodes from it")])

@@ -27,9 +27,11 @@ from typing import Any
 from provision.cluster import docker_tls, versions
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import create_missing, prepare
+from provision.cluster.declaration import MIN_MEMORY
 from provision.cluster.down import down
-from provision.cluster.playbooks import run_playbooks
-from provision.cluster.shape import MIN_MEMORY, Shape
+from provision.cluster.playbooks import PlaybookFailed, run_playbooks
+from provision.cluster.project_roles import copies_for
+from provision.cluster.request import ClusterRequest, apply
 from provision.cluster.software import SURVEY_SCRIPT, Software
 from provision.errors import ProvisionError
 from provision.machines import baked_image
@@ -67,15 +69,14 @@ SOFTWARE_VARIABLES = (
 """The variables that select which software is installed. Other variables do not affect the image:
 they may be secrets, so they are applied on each node."""
 
-_SOURCES = (
-    ("playbooks", "install.yml"),
-    ("playbooks", "roles", "docker"),
-    ("playbooks", "roles", "consul"),
-    ("templates",),
-    ("images", "node", "forget-identity.sh"),
-)
+_ROLES = ("docker", "consul")
+_SOURCES = (("playbooks", "install.yml"), ("images", "node", "forget-identity.sh"))
 _MEMORY = 2048
 _FALLBACK_SUFFIX = "-fallback"
+_UNBAKED_WARNING = (
+    "warning: the project's copy of a role failed on the temporary node, which has no cluster and "
+    "none of its settings; the software is installed on each node instead"
+)
 _PROBE_ATTEMPTS, _PROBE_TIMEOUT = 3, 10
 
 
@@ -114,35 +115,44 @@ def with_baked_images(
     record = versions.read(cluster.store)
     if versions.CONSUL in variables:  # This command replaces the cluster's Consul.
         record[versions.CONSUL] = variables[versions.CONSUL]
-    is_known = versions.CONSUL in record if cluster.shape.has_consul else bool(record)
+    is_known = versions.CONSUL in record if cluster.has_consul else bool(record)
     if cluster.endpoints and not is_known:
         return list(specs)
-    drivers = {entry.name: entry.driver for entry in cluster.shape.named}
     inventory = cluster.inventory()
     options = cluster.driver_options if cluster.driver.name == "docker" else {}
-    images: dict[str, str] = {}
+    roles = copies_for(cluster.store, cluster.project.folder)
+    images: dict[str, str | None] = {}
     machines = []
     for spec in specs:
         release = spec.image or DEFAULT_RELEASE
-        driver = drivers.get(spec.name, cluster.driver.name)
+        declared = cluster.declaration.node(spec.name)
+        driver = declared.driver or cluster.driver.name
         if spec.name in cluster.endpoints or driver != "docker" or not is_codename(release):
             machines.append(spec)
             continue
-        node = cluster.shape.node(spec, "")
+        node = cluster.declaration.resolve(declared)
         consul_groups = [f"consul_{node.consul}s"] if node.consul else []
         inventory.add_host(spec.name, [f"swarm_{node.swarm}s", *consul_groups])
         node_variables = {**inventory.variables(inventory.hosts[spec.name]), **variables}
         software = software_variables(node_variables)
         key = f"{release} {json.dumps(software, sort_keys=True, default=str)}"
         if key not in images:
-            images[key] = bake(
-                release,
-                software,
-                options=options,
-                progress=progress,
-                subscribers=subscribers,
-                record=record,
-            ).image
+            try:
+                images[key] = bake(
+                    release,
+                    software,
+                    options=options,
+                    progress=progress,
+                    subscribers=subscribers,
+                    record=record,
+                    roles=roles,
+                ).image
+            except PlaybookFailed:
+                if not roles.keys() & _ROLES:
+                    raise
+                # A copy may need the project's variables, or a running Docker.
+                progress("", _UNBAKED_WARNING)
+                images[key] = spec.image
         machines.append(dataclasses.replace(spec, image=images[key]))
     return machines
 
@@ -169,6 +179,7 @@ def bake(
     subscribers: Sequence[Subscriber] = (),
     force: bool = False,
     record: versions.Record | None = None,
+    roles: Mapping[str, Path] | None = None,
 ) -> Baked:
     """Create the node image with Docker and Consul for a Debian release, unless it exists.
 
@@ -181,25 +192,28 @@ def bake(
         options: options of the docker driver.
         force: create the image again, for example to get newer packages.
         record: what the cluster runs for which the image is needed; None for a new cluster.
+        roles: a project's copies that replace shipped roles.
 
     Raises:
         UsageError: the release does not exist.
         PlaybookFailed: Docker and Consul could not be installed.
         MachineError: the Docker Engine or the temporary node fails.
     """
-    options = options or {}
+    options, roles = options or {}, roles or {}
     engine = Engine(options)
     software = software_variables(variables)
     base = NodeImages(engine, options.get("image-source", "auto")).ensure(release, progress)
     prefix = f"{baked_image.BAKED_REPOSITORY}:{release}-"
     if record:
         # The cluster was probably created from one of these images.
-        images = [prefix + _fingerprint(base, v | software) for v in (versions.mirrors(record), {})]
+        images = [
+            prefix + _fingerprint(base, v | software, roles) for v in (versions.mirrors(record), {})
+        ]
         for name in () if force else (*images, *(image + _FALLBACK_SUFFIX for image in images)):
             if _matches(engine, name, record, software) and baked_image.use(engine, name):
                 return Baked(name, is_new=False)
         software |= versions.role_variables(record)
-    tag = _fingerprint(base, software)
+    tag = _fingerprint(base, software, roles)
     image = prefix + tag
     if not force and (cached := _cached(engine, image, progress)):
         return Baked(cached, is_new=False)
@@ -216,7 +230,7 @@ def bake(
         cluster = _temporary_cluster(workspace, f"bake-{tag}", release, options, engine)
         try:
             with cluster.store.lock():
-                _install(cluster, software, progress, subscribers)
+                _install(cluster, software, roles, progress, subscribers)
                 container = cluster.nodes[0].name
                 contents = execute(engine, container, ["sh", "-c", SURVEY_SCRIPT])
                 if Software.parse(contents).fallbacks:
@@ -302,31 +316,33 @@ def _temporary_cluster(
     workspace: Path, name: str, release: str, options: Mapping[str, str], engine: Engine
 ) -> Cluster:
     cpus, memory = int(engine.info["NCPU"]), int(engine.info["MemTotal"]) >> 20
-    shape = Shape(
+    request = ClusterRequest(
         nodes=1,
-        managers=1,
         cpus=cpus,
         memory=max(MIN_MEMORY, min(_MEMORY, memory)),
         image=release,
     )
-    return Cluster.declared(ClusterStore(workspace, name), None, shape, "docker", options)
+    return Cluster.declared(
+        ClusterStore(workspace, name), None, apply(request, name), "docker", options
+    )
 
 
 def _install(
     cluster: Cluster,
     variables: Mapping[str, Any],
+    roles: Mapping[str, Path],
     progress: Progress,
     subscribers: Sequence[Subscriber],
 ) -> None:
-    specs = cluster.shape.specs(cluster.name)
+    specs = cluster.declaration.specs()
     prepare(cluster, specs, progress)
     create_missing(cluster, specs, progress)
     docker_tls.ensure(cluster)
     variables = {**variables, "docker_start": False, "docker_warn_of_fallback": False}
-    run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables)
+    run_playbooks(cluster, ["install"], subscribers=subscribers, variables=variables, roles=roles)
 
 
-def _fingerprint(base: str, variables: Mapping[str, Any]) -> str:
+def _fingerprint(base: str, variables: Mapping[str, Any], roles: Mapping[str, Path]) -> str:
     """Return a hash of all sources of an image."""
     digest = hashlib.sha256(base.encode())
     digest.update(json.dumps(dict(variables), sort_keys=True, default=str).encode())
@@ -334,8 +350,9 @@ def _fingerprint(base: str, variables: Mapping[str, Any]) -> str:
     if program.is_file():  # The same path may hold another version by now.
         with program.open("rb") as stream:
             digest.update(hashlib.file_digest(stream, "sha256").digest())
-    for parts in _SOURCES:
-        root = resource(*parts)
+    sources: dict[tuple[str, ...], Path] = {parts: resource(*parts) for parts in _SOURCES}
+    sources |= {(role,): roles.get(role) or resource("playbooks", "roles", role) for role in _ROLES}
+    for parts, root in sources.items():
         files = [root] if root.is_file() else sorted(p for p in root.rglob("*") if p.is_file())
         for file in files:
             name = "/".join([*parts, *file.relative_to(root).parts])

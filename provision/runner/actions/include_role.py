@@ -55,6 +55,7 @@ def _load(context: TaskContext, name: str, files: dict[str, Any]) -> LoadedRole:
         base=play.directory,
         within=task.role,
         roles_path=state.options.roles_path,
+        replaced_roles=state.options.replaced_roles,
         validate=bool(context.args["rolespec_validate"]),
         read=state.read_yaml,
         variables={**play.play.vars, **state.extra_vars, "groups": state.magic["groups"]},

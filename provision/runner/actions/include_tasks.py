@@ -35,6 +35,7 @@ def run(context: TaskContext) -> Result:
                 handlers=any(task is handler for handler in play.handlers.tasks),
                 base=play.directory,
                 roles_path=state.options.roles_path,
+                replaced_roles=state.options.replaced_roles,
                 read=state.read_yaml,
                 variables={**play.play.vars, **state.extra_vars, "groups": state.magic["groups"]},
                 deferred=[],  # a task with errors fails when a host reaches it

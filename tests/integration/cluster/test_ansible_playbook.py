@@ -19,7 +19,7 @@ from tests.integration.conftest import image_with_docker
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
 
-PLAYBOOKS = [resource("playbooks", name) for name in ("site.yml", "monitoring.yml")]
+PLAYBOOKS = ("copy/site.yml", "copy/monitoring.yml")
 
 
 def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str) -> str:
@@ -59,7 +59,9 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         apt = ("--become", "-m", "apt", "-a", "name=apt")
         run_ansible(cluster, "ansible", "all", *apt, strategy="linear")
         # Mitogen runs the same modules, but does not start Python again for each task.
-        arguments = ("-e", "docker_python_sdk=true", *map(str, PLAYBOOKS))
+        arguments = ("-e", "docker_python_sdk=true", *PLAYBOOKS)
+        # The roles have to work in a copy that has no folder templates beside it.
+        subprocess.run(["cp", "-r", resource("playbooks"), tmp_path / "copy"], check=True)
         output = run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
         # monitoring.yml configures Docker and Consul again, and finds nothing to change.
         second_pass = re.search(

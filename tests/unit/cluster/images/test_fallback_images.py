@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -15,6 +16,7 @@ import pytest
 from provision.cluster.images import bake as baking
 from provision.machines import baked_image
 from provision.machines.store import ClusterStore
+from provision.resources import resource
 
 NO_ANSWER = 0
 DEBIAN = "consul=Consul v1.8.7\nconsul_path=/usr/bin/consul\n"
@@ -144,3 +146,15 @@ def test_a_new_node_gets_the_image_of_the_remembered_mirrors(bakery: Bakery) -> 
     assert bakery.bake(record=record) == baking.Baked(first.image, is_new=False)
     bakery.bake(record=record, force=True)
     assert bakery.variables[-1]["docker_cluster_repository_url"] == "http://d"
+
+
+def test_an_edited_copy_of_a_role_gets_its_own_image(bakery: Bakery, tmp_path: Path) -> None:
+    shipped = bakery.bake().image
+    roles = {
+        "docker": shutil.copytree(resource("playbooks", "roles", "docker"), tmp_path / "docker")
+    }
+    assert bakery.bake(roles=roles) == baking.Baked(shipped, is_new=False)
+    (tmp_path / "docker/templates/docker-environment.j2").write_text("edited")
+    edited = bakery.bake(roles=roles)
+    assert edited.is_new
+    assert edited.image != shipped

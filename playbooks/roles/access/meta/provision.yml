@@ -1,0 +1,5 @@
+---
+# With this file, provision's commands run a project's copy in roles/access instead of their own.
+# The number changes when a release needs other variables or results of the role.
+role: access
+interface: 1
