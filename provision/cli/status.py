@@ -85,7 +85,7 @@ def _show(status: Status, options: Settings) -> None:
         (f"provision ssh {node}", "open a shell on a node"),
         ("provision docker node ls", "list the swarm's nodes"),
     ]
-    if status.cluster.shape.has_consul:
+    if status.cluster.has_consul:
         commands.append(("provision consul ui", "open Consul's web interface"))
     steps(commands)
 

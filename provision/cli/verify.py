@@ -53,8 +53,10 @@ def command(
     The exit code is 0 if every check passes, otherwise 2. -v lists all checks.
     """
     from provision.cli.console import open_output
+    from provision.cluster.sharing import origin as origins
     from provision.cluster.status import repair
     from provision.cluster.verify import verify
+    from provision.machines.store import ClusterStore
 
     common = settings(ctx)
     with open_output(ctx) as output:
@@ -79,8 +81,10 @@ def command(
     for line in report.explanations.lines():
         click.secho(line, fg="red")
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
-    if failed_checks and (command := repair(report.nodes, failed_checks)):
-        steps([command])
+    if failed_checks:
+        origin = origins.read(ClusterStore(common.workspace, common.cluster))
+        if command := repair(report.nodes, failed_checks, origin):
+            steps([command])
     return verdict.exit_code
 
 

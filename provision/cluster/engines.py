@@ -91,9 +91,9 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
     """Return the first manager of the swarm that answers, and a client of its Engine.
 
     Raises:
+        UsageError: no manager answers, and machines of the cluster do not exist.
         MachineError: no manager answers.
     """
-    cluster.require_machines()
     reasons = []
     for node in sorted(cluster.nodes, key=lambda node: node.swarm != "manager"):
         try:
@@ -109,6 +109,7 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
             state = swarm.get("LocalNodeState") or "inactive"
             role = "a worker" if state == "active" else f"in state '{state}'"
             reasons.append(f"{node.name}: {role} {swarm.get('Error') or ''}".strip())
+    cluster.require_machines()
     raise MachineError(
         f"no manager of cluster '{cluster.name}' answers: {'; '.join(reasons)}",
         hint="run `provision bootstrap swarm` to form the swarm, or `provision status` to see why",

@@ -157,7 +157,9 @@ class Explanations:
         ]
 
 
-def repair(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, str] | None:
+def repair(
+    nodes: Sequence[NodeStatus], failed: Collection[str], origin: Origin | None = None
+) -> tuple[str, str] | None:
     """Return the command that repairs a cluster, and its purpose; None if no command can.
 
     With several problems, this is the command for the one that has to be repaired first.
@@ -167,8 +169,19 @@ def repair(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, s
 
     Parameters:
         failed: the names of the failed checks, such as ``swarm.nodes``.
+        origin: the source of an imported cluster, which only its home can repair.
     """
+    step = _repair_at_home(nodes, failed)
+    if step is None or origin is None:
+        return step
+    purpose = (
+        "ask for a new export, since the nodes may have changed; if that does not help, ask for "
+        f"`{step[0]}` in {clean(origin.home)}"
+    )
+    return "provision cluster import FILE", purpose
 
+
+def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, str] | None:
     def names(selected: Iterable[NodeStatus]) -> str:
         return ", ".join(node.name for node in selected)
 
@@ -232,17 +245,18 @@ class Status:
     @property
     def repair(self) -> tuple[str, str] | None:
         """Return the command that repairs the cluster and its purpose; None if there is none."""
-        return repair(self.nodes, {check.name for check in self.checks if check.findings})
+        failed = {check.name for check in self.checks if check.findings}
+        return repair(self.nodes, failed, self.origin)
 
 
 def node_rows(cluster: Cluster) -> list[NodeStatus]:
     """Return the declared nodes with the state of their machines. Only the driver is queried."""
     states = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
     rows = []
-    for spec in cluster.shape.specs(cluster.name):
-        endpoint = cluster.endpoints.get(spec.name)
-        node = cluster.shape.node(spec, endpoint.cluster_address if endpoint else "-")
-        state = states.get(spec.name)
+    for declared in cluster.declaration.nodes:
+        endpoint = cluster.endpoints.get(declared.name)
+        node = cluster.declaration.resolve(declared, endpoint.cluster_address if endpoint else "-")
+        state = states.get(node.name)
         rows.append(NodeStatus(node.name, node.address, state or "absent", node.roles))
     return rows
 
