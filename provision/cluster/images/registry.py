@@ -11,7 +11,7 @@ import yaml
 
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
-from provision.cluster import certificates
+from provision.cluster import certificates, ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.docker_tls import RENEW_BEFORE, TlsFiles
 from provision.cluster.engines import engine_errors, engine_of
@@ -116,7 +116,7 @@ def run(
         UsageError: the node does not exist.
         MachineError: the image could not be copied, or the playbook failed.
     """
-    with Cluster.open_for_change(workspace, name) as cluster:
+    with ownership.open_owned(workspace, name) as cluster:
         registry = _declare(cluster, node, host, port, image)
         _issue_certificates(cluster, registry)
         cluster.store.write_file(
