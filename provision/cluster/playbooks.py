@@ -126,24 +126,6 @@ def _controller_files(inventory: Inventory) -> dict[str, Any]:
     return {name: variables[name] for name in CONTROLLER_FILES if name in variables}
 
 
-class Changes:
-    """Collect the tasks of a run that changed something, or would do so in check mode.
-
-    Attributes:
-        by_host: for each host, the titles of these tasks, such as ``docker : Configure Docker``.
-    """
-
-    def __init__(self) -> None:
-        self.by_host: dict[str, list[str]] = {}
-        self._paths: dict[int, str] = {}
-
-    def __call__(self, event: Event) -> None:
-        if isinstance(event, TaskStarted):
-            self._paths[event.task_id] = event.path
-        elif isinstance(event, HostFinished) and event.status is Status.CHANGED:
-            self.by_host.setdefault(event.host, []).append(self._paths[event.task_id])
-
-
 class _CopyNotes:
     """Say once per command that a copy of a role runs."""
 
