@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -18,10 +19,13 @@ from provision.cluster.images.bake import (
     software_variables,
     with_baked_images,
 )
+from provision.cluster.playbooks import PlaybookFailed
+from provision.cluster.project_file import ProjectFile
 from provision.cluster.shape import Shape
 from provision.cluster.versions import CONSUL, DOCKER_SOURCE
 from provision.machines.store import ClusterStore
 from provision.resources import resource
+from tests.unit.cluster.static_cluster import static_cluster
 
 INSTALL_TASK_FILES = {
     "docker": ("source", "install", "repository", "supported"),
@@ -85,3 +89,27 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
         ("trixie", {"consul_version": "1.8.7"}),
         ("bookworm", {"consul_version": "1.8.7", "docker_python_sdk": True}),
     ]
+
+
+def test_nodes_get_the_plain_image_if_only_a_copied_role_cannot_be_baked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def bake(*_: Any, **options: Any) -> Baked:
+        raise PlaybookFailed("undefined variable", run=SimpleNamespace(exit_code=2))
+
+    monkeypatch.setattr(baking, "bake", bake)
+    cluster = static_cluster(tmp_path / "state", {})
+    cluster.driver = SimpleNamespace(name="docker")
+    cluster.use_settings(ProjectFile(folder=tmp_path), None)
+    specs, lines = cluster.declaration.specs(), []
+
+    def select() -> Any:
+        return baking.with_baked_images(
+            cluster, specs, {}, progress=lambda _, line: lines.append(line)
+        )
+
+    with pytest.raises(PlaybookFailed):
+        select()
+    shutil.copytree(resource("playbooks", "roles", "docker"), tmp_path / "roles/docker")
+    assert select() == list(specs)
+    assert "installed on each node instead" in lines[-1]
