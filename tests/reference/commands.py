@@ -28,7 +28,8 @@ EXIT_CODES = {
 _EXIT_NOTE = """\
 `play` and `run` use the codes of `ansible-playbook` for failed tasks (2), unreachable hosts and
 invalid playbooks (4), and interruptions (99). Codes 3 and 5 are provision's own. `ssh`, `docker`
-and `consul` pass on the exit code of the program that they run."""
+and `consul` pass on the exit code of the program that they run. `status` reports every unhealthy
+cluster with 2, also if a node is stopped or unreachable."""
 
 
 class _Headings(click.HelpFormatter):
