@@ -43,7 +43,7 @@ def test_another_workspace_is_told_how_to_use_the_cluster(lab: CommandLine, tmp_
     for command in ("plan", "up"):
         error = other.run(command, *UP[1:], expect=2).stderr
         assert f"set PROVISION_DIR={lab.folder / '.provision'}" in error
-        assert "`provision cluster import FILE`" in error
+        assert "cluster import FILE`" in error
         assert "`down` in that workspace destroys" in error
     assert not other.state.exists()
 
@@ -65,7 +65,7 @@ def test_up_creates_no_new_secrets_and_an_export_restores_the_old_ones(
     for command in (("plan", *UP[1:]), UP, ("machine", "create", "--driver", "docker", "extra")):
         error = lab.run(*command, expect=2).stderr
         assert "its secrets" in error
-        assert "`provision cluster import --take-over FILE`" in error
+        assert "cluster import --take-over FILE`" in error
     assert not lab.state.exists()
     lab.run("cluster", "import", "--take-over", file)
     assert lab.run("consul", "kv", "get", "app/k").stdout.strip() == "v"

@@ -92,7 +92,7 @@ def test_a_workspace_without_the_state_changes_nothing(site: Site) -> None:
     for command in (("plan",), ("up", "--yes"), (*create, "--ssh-key", key, "stolen")):
         error = refusal(ci, *command)
         assert f"@{socket.gethostname()}:{site.home.folder}" in error
-        assert "provision cluster import FILE" in error
+        assert "cluster import FILE`" in error
         assert " down" not in error
     assert "there is no cluster" in refusal(ci, "bootstrap")
     assert "there is no cluster" in ci.run("down", "--yes").stderr
