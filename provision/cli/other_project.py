@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 import click
 
@@ -20,11 +20,33 @@ from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
-    from provision.cli.context import Settings
     from provision.cluster.machine_lookup import ClusterMachine
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
 """The remembered settings that can change without removing a node."""
+
+
+class Selection(Protocol):
+    """How a command line selects its cluster. ``context.Settings`` explains the members."""
+
+    named: str | None
+
+    @property
+    def cluster(self) -> str: ...
+
+    @property
+    def default(self) -> str: ...
+
+    @property
+    def is_selected(self) -> bool: ...
+
+    @property
+    def workspace(self) -> Path: ...
+
+    @property
+    def file(self) -> ProjectFile: ...
+
+    def warn(self, text: str) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +93,7 @@ class OtherProject:
         )
 
 
-def declared_workspace(options: Settings, name: str) -> Path:
+def declared_workspace(options: Selection, name: str) -> Path:
     """Return the workspace of the cluster that ``provision.yaml`` names."""
     root = workspace(name)
     other = OtherProject.of(ClusterStore(root, name))
@@ -81,7 +103,7 @@ def declared_workspace(options: Settings, name: str) -> Path:
     return workspace()
 
 
-def applicable_file(options: Settings) -> ProjectFile:
+def applicable_file(options: Selection) -> ProjectFile:
     """Return what `up`, `plan` and `bootstrap` apply of the current folder.
 
     Raises:
@@ -112,7 +134,7 @@ def applicable_file(options: Settings) -> ProjectFile:
     return file
 
 
-def refuse_loss(options: Settings, machines: Iterable[ClusterMachine] | None = None) -> None:
+def refuse_loss(options: Selection, machines: Iterable[ClusterMachine] | None = None) -> None:
     """Refuse to remove nodes or data of another project's cluster that the user has not named.
 
     Parameters:
@@ -134,7 +156,7 @@ def refuse_loss(options: Settings, machines: Iterable[ClusterMachine] | None = N
         _warn(options, other)
 
 
-def admit_machine(options: Settings, cluster: str) -> None:
+def admit_machine(options: Selection, cluster: str) -> None:
     """Prepare `machine create` for a cluster.
 
     Raises:
@@ -149,7 +171,7 @@ def admit_machine(options: Settings, cluster: str) -> None:
         project_folders.record(store, add=True)
 
 
-def _is_meant(options: Settings, other: OtherProject) -> bool:
+def _is_meant(options: Selection, other: OtherProject) -> bool:
     """Return whether the user has chosen the other project's cluster, and not just its name."""
     if other.is_apart:
         return False
@@ -166,7 +188,7 @@ def _is_gone(other: OtherProject) -> bool:
     return other.folder is not None and not os.path.isdir(other.folder)  # noqa: PTH112
 
 
-def _warn(options: Settings, other: OtherProject) -> None:
+def _warn(options: Selection, other: OtherProject) -> None:
     options.warn(f"{other}, which no longer exists" if _is_gone(other) else str(other))
 
 
