@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
+from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
+from provision.cluster.former_servers import Departure
+from provision.cluster.survey.look import look
 from provision.machines.installing import how_to_install
+from provision.transport.pool import SessionPool
 
 HYPERVISORS = tuple(
     (name, commands, how_to_install(name.lower()))
@@ -29,3 +33,10 @@ def add_named(
         index = named[entry.name].index if entry.name in named else last + 1
         named[entry.name] = dataclasses.replace(entry, index=index)
     return tuple(named.values())
+
+
+def release_servers(cluster: Cluster, servers: Collection[str]) -> set[str]:
+    """Give servers back as `down` does, and return those that have left the swarm or Consul."""
+    with SessionPool() as sessions:
+        departure = Departure.plan(cluster, sessions, look(cluster, sessions), servers)
+        return departure.carry_out(cluster, sessions, lambda machine, line: None)
