@@ -97,10 +97,11 @@ def assert_works_with_its_data(lab: CommandLine) -> None:
 
 
 def upgrade_running_cluster(release: Release, lab: CommandLine) -> None:
-    def instances() -> tuple[str, str, str]:
+    def instances() -> tuple[str, ...]:
         container = docker.from_env().containers.get(lab.node(1))
         swarm = lab.on(1, "docker info --format '{{.Swarm.Cluster.ID}} {{.Swarm.NodeID}}'")
-        return str(container.id), container.attrs["State"]["StartedAt"], swarm
+        consul = lab.on(1, "pidof consul")
+        return str(container.id), container.attrs["State"]["StartedAt"], swarm, consul
 
     assert "0.1.0" in release.run("--version")
     # The image already has the packages, so the release only configures them.

@@ -18,6 +18,7 @@ import pytest
 import yaml
 
 from provision.access.consul_tokens import ConsulTokens
+from provision.cluster.cluster import with_new_secrets
 from provision.resources import resource
 from provision.verify.checks import consul_security
 from provision.verify.checks.base import ClusterView
@@ -244,7 +245,9 @@ def test_a_new_cluster_restores_the_snapshot_of_another(lab: CommandLine) -> Non
     lab.run("consul", "backup", str(file))
     for number in range(1, 5):
         lab.on(number, "systemctl stop consul; rm -rf /var/lib/consul/* /etc/consul.d/*")
-    (lab.state / "group_vars" / "all" / "secrets.yml").unlink()
+    (lab.state / "group_vars" / "all" / "secrets.yml").write_text(
+        yaml.safe_dump(with_new_secrets({}))
+    )
     lab.run("bootstrap", "consul")
     kv(lab, "get", "kept", expect=1)
     lab.run("consul", "restore", "--yes", str(file))
