@@ -11,9 +11,9 @@ from provision.transport.session import Sessions
 
 _DEPENDENT_SWITCHES = ("consul_dns", "consul_services")
 
-# The first line of the configuration tells the role's agents from those of other clusters.
+# The first line of either file tells the role's agents from those of other clusters.
 _HAS_OWN_AGENT = """
-if grep -qs '^# Written by role consul' /etc/consul.d/consul.hcl &&
+if grep -qs '^# Written by role consul' /etc/consul.d/consul.hcl /etc/consul.d/join.hcl &&
   { systemctl is-active --quiet consul || systemctl is-enabled --quiet consul; }; then echo yes; fi
 """
 _STOP_AGENTS = (
