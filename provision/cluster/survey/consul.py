@@ -35,11 +35,12 @@ They enter the inventory and Consul's configuration, where they have to stay tex
 def request(cluster: Cluster, node: str) -> dict[str, Any]:
     """Return the settings that a node needs to read this part of the survey."""
     nodes = {declared.name: declared for declared in cluster.nodes}
+    declared = nodes.get(node)  # The survey also asks the nodes that the plan removes.
     return call(
         "adoption.inspect",
         name=node,
-        address=nodes[node].address,
-        is_server=nodes[node].swarm == "manager",
+        address=declared.address if declared else "",
+        is_server=declared is not None and declared.swarm == "manager",
         nodes=list(nodes),
         data_dir=str(declared_variables(cluster, node).get("consul_data_dir", DEFAULT_DATA_DIR)),
     )

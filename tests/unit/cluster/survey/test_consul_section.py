@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -69,3 +70,8 @@ def test_another_declared_datacenter_is_refused(cluster: Cluster) -> None:
     cluster.use_settings(None, {"consul_datacenter": "ams1"})
     with pytest.raises(UsageError, match="its datacenter is fra1, but consul_datacenter is ams1"):
         consul.refuse(cluster, survey(FOREIGN, FOREIGN, FOREIGN))
+
+
+def test_a_node_that_the_plan_removes_is_surveyed_too(cluster: Cluster) -> None:
+    arguments = json.loads(consul.request(cluster, "lab-node-4")["input"])["arguments"]
+    assert (arguments["name"], arguments["nodes"]) == ("lab-node-4", NAMES)
