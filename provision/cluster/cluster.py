@@ -17,7 +17,7 @@ from provision.access.view import ClusterView, Node
 from provision.cluster.declaration import Declaration
 from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
 from provision.cluster.request import ClusterRequest, apply
-from provision.cluster.shape import Shape, request_of
+from provision.cluster.shape import Shape
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import ClusterSpec, Driver, Endpoint
@@ -96,7 +96,7 @@ class Cluster:
         cls,
         store: ClusterStore,
         state: ClusterState | None,
-        declaration: Declaration | Shape,
+        declaration: Declaration,
         driver_name: str,
         options: Mapping[str, str],
         *,
@@ -112,8 +112,6 @@ class Cluster:
             UsageError: a driver does not exist or does not work on this machine.
         """
         options = effective_options(driver_name, options)
-        if isinstance(declaration, Shape):
-            declaration = declaration.declaration(store.name)
         driver = driver_of(declaration, driver_name, options)
         if problems := driver.check():
             raise UsageError(
@@ -294,23 +292,6 @@ class Cluster:
         return ConsulTokens(self.store.read_secrets().get(ACL_SEED, ""))
 
 
-def _accept_shape(init: Any) -> Any:
-    """Let callers pass a shape until all of them pass a declaration."""
-
-    def call(self: Cluster, *args: Any, **kwargs: Any) -> None:
-        if "shape" in kwargs:
-            kwargs["declaration"] = kwargs.pop("shape")
-        init(self, *args, **kwargs)
-        value: Any = self.declaration
-        if isinstance(value, Shape):
-            self.shape = value
-
-    return call
-
-
-Cluster.__init__ = _accept_shape(Cluster.__init__)  # type: ignore[method-assign]
-
-
 class NoSuchCluster(UsageError):
     """The named cluster does not exist."""
 
@@ -363,22 +344,6 @@ def requested_declaration(
         return apply(request, store.name)
     present = stored_declaration(store, state)
     return apply(request, store.name, present, has_machines=bool(state.machines))
-
-
-def declared_shape(
-    state: ClusterState | None,
-    options: ClusterRequest | Mapping[str, Any],
-    name: str,
-    *,
-    store: ClusterStore | None = None,
-) -> Shape:
-    """Return the result of ``requested_declaration`` as a shape."""
-    request = request_of(options, name)
-    if store is not None:
-        return Shape.of(requested_declaration(store, state, request)).as_created()
-    present = Declaration.load(state.declaration) if state else None
-    has_machines = bool(state and state.machines)
-    return Shape.of(apply(request, name, present, has_machines=has_machines)).as_created()
 
 
 GOSSIP_KEY = "consul_gossip_key"

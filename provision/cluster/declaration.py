@@ -54,8 +54,9 @@ class DeclaredNode:
     is_numbered: bool = False
 
     def __post_init__(self) -> None:
-        if isinstance(self.tls_sans, list):  # JSON has no tuples.
-            object.__setattr__(self, "tls_sans", tuple(self.tls_sans))
+        tls_sans: object = self.tls_sans
+        if isinstance(tls_sans, list):  # JSON has no tuples.
+            object.__setattr__(self, "tls_sans", tuple(tls_sans))
         if self.role not in ("manager", "worker"):
             raise UsageError(f"{self.name} cannot have the role {self.role!r}")
 

@@ -95,7 +95,7 @@ class Shape:
     @deprecation.keywords(asked="options", before="present")
     def declare(cls, options: Mapping[str, Any], present: Shape | None = None) -> Shape:
         """Return the shape that the options of ``up`` make of the present one, if any."""
-        by_name = {
+        by_name: dict[str, Any] = {
             key: getattr(present, key, {}) if options.get(key) is None else options[key]
             for key in ("availability", "labels")
         }

@@ -11,15 +11,14 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.cli.shape_options import shape_from
-from provision.cluster.cluster import declared_shape
+from provision.cli.shape_options import request_from
+from provision.cluster.cluster import requested_declaration
 from provision.cluster.project_file import FILE, SCHEMA, ProjectFile, read_project_file
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.static_cluster import static_cluster
 
-OPTIONS = ("servers", "node_releases", *(field.name for field in dataclasses.fields(Shape)))
 SERVER = Named("web", FIRST_NAMED_INDEX, "static", options={"address": "192.0.2.1", "port": "2222"})
 IMPORTED = tuple(Named(f"lab-node-{n}", n, "static") for n in (1, 2, 4))
 
@@ -77,9 +76,9 @@ def test_up_changes_nothing_with_the_file_of_an_existing_cluster(
     assert declared.servers == (("root@192.0.2.1:2222",) if SERVER in shape.named else ())
     # `up` would log in to the servers to read their names.
     declared = dataclasses.replace(declared, servers=())
-    requested = shape_from(dict.fromkeys(OPTIONS) | {"node_releases": ()}, declared)
-    state = ClusterStore(project.parent / "state", "lab").read()
-    assert declared_shape(state, requested, "lab") == shape.as_created()
+    store = ClusterStore(project.parent / "state", "lab")
+    requested = requested_declaration(store, store.read(), request_from({}, declared))
+    assert Shape.of(requested).as_created() == shape.as_created()
 
 
 def test_machines_that_the_file_cannot_describe_are_named(

@@ -73,7 +73,9 @@ def test_nodes_share_an_image_if_their_release_and_software_are_the_same(
     monkeypatch.setattr(baking, "bake", bake)
     driver: Any = SimpleNamespace(name="docker")
     store = ClusterStore(tmp_path, "c")
-    cluster = Cluster(store, Shape(nodes=4, releases={2: "trixie"}), driver, {}, None, {})
+    cluster = Cluster(
+        store, Shape(nodes=4, releases={2: "trixie"}).declaration(store.name), driver, {}, None, {}
+    )
     with store.lock():
         cluster.save()
     store.write_file(
