@@ -7,7 +7,8 @@ from collections.abc import Callable
 
 Run = Callable[[str], str]
 
-IMAGE = "bb:1"
+IMAGE = "127.0.0.1:1/bb:1"
+"""Swarm tries to pull a task's image first. With this name, the attempt stays on the node."""
 
 IMPORT_IMAGE = f"""
 set -e

@@ -41,7 +41,7 @@ systemctl enable --quiet --now docker
 class Server:
     """A Debian 12 server that belongs to no cluster.
 
-    Docker runs as its package configures it, and has the image ``bb:1``. The program ``consul``
+    Docker runs as its package configures it, and has the image ``IMAGE``. The program ``consul``
     and its user exist, without a unit or a configuration.
     """
 
@@ -109,7 +109,7 @@ def command_line(folder: Path) -> CommandLine:
 
 @contextmanager
 def created_cluster(folder: Path, *options: str) -> Iterator[CommandLine]:
-    """Create and bootstrap small nodes that have the image ``bb:1``, and remove them afterward.
+    """Create and bootstrap small nodes that have the image ``IMAGE``, and remove them afterward.
 
     Parameters:
         options: more options of `up`, such as ``--nodes 2``.

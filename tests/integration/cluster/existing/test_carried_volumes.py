@@ -14,7 +14,7 @@ from functools import partial
 
 import pytest
 
-from tests.data_keepers import create_writer, lines_written, run_writer, writer_node
+from tests.data_keepers import IMAGE, create_writer, lines_written, run_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import created_cluster, eventually
 
@@ -94,7 +94,8 @@ def assert_db_continues(lab: CommandLine, lines: int) -> None:
 def test_replace_names_what_it_cannot_carry_and_needs_an_option_to_lose_it(
     lab: CommandLine,
 ) -> None:
-    lab.on(2, "mkdir /srv/site; touch /srv/site/x; docker create --name site -v /srv/site:/s bb:1")
+    lab.on(2, "mkdir /srv/site; touch /srv/site/x")
+    lab.on(2, f"docker create --name site -v /srv/site:/s {IMAGE}")
     refused = lab.run("node", "replace", "2", "--yes", expect=2)
     assert f"be kept: volume db_data on {lab.node(2)} (used by service db;" in refused.stdout
     assert "will restart: service db" in refused.stdout
@@ -119,7 +120,7 @@ def test_bootstrap_cancels_a_replacement_that_was_killed_during_the_copy(lab: Co
 def test_a_killed_replace_ends_with_the_same_volumes_on_the_new_machine(lab: CommandLine) -> None:
     description = lab.on(2, DESCRIBE)
     lines = {name: lines_written(partial(lab.on, 2), name) for name in ("db", "plain")}
-    lab.on(1, "docker rmi bb:1")  # Only the old machine has the service's image now.
+    lab.on(1, f"docker rmi {IMAGE}")  # Only the old machine has the service's image now.
     lab.on(2, "touch /root/old")
     kill_replace(lab, f"{lab.node(2)}: destroyed")
     assert "volume db_data" in lab.run("node", "remove", "2", "--yes", expect=2).stderr

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests.data_keepers import APPEND, create_writer, lines_written, run_writer, volume_file
+from tests.data_keepers import APPEND, IMAGE, create_writer, lines_written, run_writer, volume_file
 from tests.data_keepers import writer_node as node_of
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import (
@@ -27,7 +27,7 @@ from tests.integration.cluster.existing.servers import (
 pytestmark = pytest.mark.scenario
 
 CREATE = "docker service create --detach --no-resolve-image --restart-delay 1s"
-IDLE = "bb:1 sh -c 'trap exit TERM; sleep 1d & wait'"
+IDLE = f"{IMAGE} sh -c 'trap exit TERM; sleep 1d & wait'"
 LARGER_LOGS = (*PACKAGES, "-e", "docker_log_max_size=20m")
 
 
@@ -74,7 +74,7 @@ def swarm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Swarm]:
         # The task exits with 0, so only a drain makes Swarm replace it.
         create_writer(manager.run, "db", "--restart-condition", "on-failure")
         worker_data = f"--mount target=/data --env SCRIPT={shlex.quote(APPEND)}"
-        manager.run(f"{CREATE} --name cache {worker_data} bb:1 sh -c 'eval \"$SCRIPT\"'")
+        manager.run(f"{CREATE} --name cache {worker_data} {IMAGE} sh -c 'eval \"$SCRIPT\"'")
         manager.run(f"{CREATE} --name web {IDLE}")
         port = "--publish mode=host,published=8080,target=80"
         manager.run(f"{CREATE} --name edge --replicas 2 {port} {IDLE}")
