@@ -36,6 +36,7 @@ FILE_ORDER = (
     "integration/cluster/consul/",
     "integration/cluster/swarm/",
     "integration/cluster/workloads/",
+    "integration/cluster/existing/",
     "compat/test_shipped_playbooks",
     "integration/agent/docker/",
     "integration/cluster/test_main_job",

@@ -235,7 +235,12 @@ def test_secrets_are_private_and_not_printed(cluster: CommandLine) -> None:
         assert secret not in output.stdout + output.stderr
 
 
-SECRET_FOLDERS_ON_NODES = ("/etc/consul.d/", "/var/lib/consul/", "/etc/docker/tls/")
+SECRET_FOLDERS_ON_NODES = (
+    "/etc/consul.d/",
+    "/var/lib/consul/",
+    "/etc/docker/tls/",
+    "/run/provision-consul/",
+)
 """Folders in which nodes store secrets for root and for Consul's user."""
 
 
