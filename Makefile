@@ -98,7 +98,7 @@ test-vm: test-prerequisites ## Run the tests on three VMs (Vagrant, libvirt, QEM
 	PROVISION_TEST_VMS=$(VMS) $(PYTHON) -m pytest $(VM_TESTS) -m vm -q -s; status=$$?; scripts/vm-prerequisites --stop; exit $$status
 	[ "$(VM_TESTS)" != tests/vm ] || scripts/vm-files >tests/vm/proven
 
-soak: test-prerequisites ## Run fifty random operations on one cluster; SEED=N repeats a run
+soak: test-prerequisites ## Run 25 random operations twice each on one cluster; SEED=N repeats a run
 	$(WITH_ENGINE) $(PYTHON) -m tests.soak $(if $(SEED),--seed $(SEED))
 
 docs: $(VENV)/.installed ## Build the documentation as a website in site/

@@ -11,6 +11,7 @@ nav:
   - Guides:
       - Clusters: clusters.md
       - Machines: machines.md
+      - Existing servers: servers.md
       - Node images, mirrors and proxies: node-images.md
       - Verification: verify.md
       - Single machines: machine-commands.md

@@ -75,8 +75,8 @@ through the role's variable.
 
 The environment has no settings, but selects the cluster: `--cluster` comes first, then
 `PROVISION_CLUSTER`, `name` in the file, the choice of `provision use`, and `swarm`. A file without
-`name` declares the cluster that the last two select, unless `provision use` has selected the cluster
-of [another project](../clusters.md#projects). Commands warn if they do not apply such a file.
+`name` declares the cluster that the last two select, unless `provision use` has selected the
+cluster of [another project](../clusters.md#projects). Commands warn if they do not apply it.
 
 The [state folder](../clusters.md#state-and-secrets) is an inventory, so variables in its
 `group_vars/all/own.yml` replace defaults too, but `provision.yaml` wins over them. A variable for a
