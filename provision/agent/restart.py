@@ -85,13 +85,15 @@ def hand_over(seconds: float, retired: List[str]) -> List[str]:
     """
     record = read() or {"volumes": []}
     engine, deadline = Engine(), time.monotonic() + seconds
-    while record["volumes"] and time.monotonic() < deadline:
+    while record["volumes"]:
         rows = engine.get("/containers/json", {"filters": {"status": ["created", "running"]}})
         rows = [row for row in rows if _task_name(row).rpartition(".")[2] not in retired]
         for volume in list(record["volumes"]):
             if _offer(engine, record, volume, rows):
                 record["volumes"].remove(volume)
                 _write(record)
+        if time.monotonic() >= deadline:
+            break
         time.sleep(0.01)
     return [volume["slot"] for volume in record["volumes"]]
 
