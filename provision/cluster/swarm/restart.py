@@ -82,15 +82,17 @@ def configure(
         MachineError: the playbook or a restart failed. Run the same command again to continue.
     """
     outdated = Outdated()
+    setting = str(operation.cluster.variables.get("docker_restart")).lower()
+    may_restart = setting not in ("false", "no", "0")
     run_playbooks(
         operation.cluster,
         [playbook],
         sessions=operation.sessions,
         subscribers=[*operation.subscribers, outdated],
-        variables={**(variables or {}), "docker_restart": False},
+        variables={**(variables or {}), "docker_restart": False, "docker_write_later": may_restart},
         limit=names,
     )
-    if str(operation.cluster.variables.get("docker_restart")).lower() in ("false", "no", "0"):
+    if not may_restart:
         for name in sorted(outdated.nodes):
             operation.progress(
                 f"warning: {name} needs a restart of Docker, but docker_restart is off"
@@ -134,13 +136,26 @@ def restart_engines(
 
 
 def resume(operation: Operation, names: Collection[str] = ()) -> None:
-    """Finish interrupted restarts on some or all nodes. Only warn if that fails."""
+    """Finish interrupted restarts on some or all nodes. Warn of those that fail.
+
+    Raises:
+        MachineError: other nodes are still paused for one. Activating them would start its tasks
+            without their data.
+    """
     for node in interrupted(operation.view, names):
         start = "systemctl reset-failed docker.socket docker; systemctl start docker"
         operation.view.run(node, "sh", "-c", start)
         try:
             _finish(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
+            with suppress(NoAnswer):
+                if hold.awaited(members(operation.view, answering_manager(operation.view))):
+                    raise MachineError(
+                        f"its restart cannot be finished, and nodes are paused for it: {error}",
+                        host=node.name,
+                        hint="repair this and run the same command again, or run `provision node "
+                        "activate` for each paused node, which starts its tasks without their data",
+                    ) from error
             operation.progress(f"warning: {node.name}: its restart cannot be finished: {error}")
 
 

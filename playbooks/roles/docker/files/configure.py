@@ -148,6 +148,7 @@ def check(request):
         "files": list(update.texts),
         "is_recorded": node.record == update.record(),
         "is_original": _is_original(node),
+        "is_running": bool(engine_unit.pid()),
         "new_port": update.request["tls_port"] if opens_port else 0,
     }
 

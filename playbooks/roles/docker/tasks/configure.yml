@@ -40,7 +40,9 @@
   no_log: true
   changed_when: false
   failed_when: false
-  when: not ansible_check_mode and (docker_comparison.files | length > 0 or not docker_comparison.is_recorded)
+  when:
+    - not ansible_check_mode and not docker_defers_files | bool
+    - docker_comparison.files | length > 0 or not docker_comparison.is_recorded
 
 - name: Configure Docker
   ansible.builtin.assert:
@@ -48,5 +50,5 @@
     fail_msg: "Docker's configuration cannot be written: {{ docker_written.stderr | default('') }}"
     success_msg: "{{ docker_comparison.files | join(', ') }}"
     quiet: true
-  changed_when: docker_comparison.files | length > 0
+  changed_when: docker_comparison.files | length > 0 and not docker_defers_files | bool
   register: docker_configured

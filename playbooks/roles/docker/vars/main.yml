@@ -76,8 +76,14 @@ docker_configuration:
   - /etc/systemd/system/docker.socket.d
   - /etc/systemd/system/docker.service.d
 
+# With docker_write_later, a running Engine gets its files only in the run that restarts it and can put them back.
+# Files with which it does not start would otherwise wait on all other nodes for their next reboot.
+docker_defers_files: >-
+  {{ docker_write_later | default(false) | bool and docker_start | bool
+     and docker_comparison.is_running | default(false) and docker_comparison.files | length > 0 }}
+
 docker_is_outdated: >-
-  {{ docker_outdated.rc == 0
+  {{ docker_defers_files | bool or docker_outdated.rc == 0
      and (docker_outdated.stdout | length > 0 or docker_defers_packages | bool or (ansible_check_mode and docker_configured is changed)) }}
 
 # Replacing the package stops Docker, so it waits for the run that may restart it.
