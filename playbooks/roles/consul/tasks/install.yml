@@ -49,6 +49,17 @@
         label: "{{ item.path }}"
       when: item.owner == 'root' or not consul_found.adopted  # An adopted folder may also hold other files.
 
+    - name: Keep the files with which Consul runs, for a rollback
+      ansible.builtin.command:
+        argv: "{{ consul_node_command }}"
+        stdin: "{{ consul_node_input | to_json }}"
+      vars:
+        consul_call: service.prepare
+        consul_arguments: {files: {}, data_dir: "", check: false}
+      changed_when: false
+      no_log: true
+      when: consul_found.running
+
     - name: Create the service
       ansible.builtin.template:
         src: "{{ consul_templates }}/consul.service.j2"
