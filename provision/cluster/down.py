@@ -18,9 +18,10 @@ from provision.cluster.project_links import unlinked
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_removal
-from provision.cluster.survey.look import PARTS, look, split_by_state, with_disks
+from provision.cluster.survey.look import look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
-from provision.errors import MachineError, UsageError
+from provision.cluster.swarm import autolock
+from provision.errors import DataError, MachineError, UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import Driver, Machine, Progress
@@ -79,6 +80,7 @@ def down(
         created = [machine for machine in machines if machine.driver != "static"]
         if forget:
             _refuse_orphans(cluster, created)
+            _show_unlock_key(store, show)
             ask(f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are.")
             _forget(store)
             return []
@@ -128,13 +130,16 @@ def _look(
 ) -> Survey:
     """Survey the machines, and refuse those that this workspace must not remove."""
     endpoints, skip = split_by_state(cluster.endpoints, machines)
-    parts = [part for part in PARTS if part != "docker"]
+    servers = [node.name for node in cluster.declaration.servers]
+    # Consul's part reads the inventory, which must not have to be intact for created machines.
+    parts = ["engine", "owner", *(["consul"] if servers else [])]
     if not is_shown:
         parts = ["owner"]
         skip |= {machine.name: "" for machine in machines if machine.driver == "docker"}
     survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
-    servers = [node.name for node in cluster.declaration.servers]
     try:
+        if any(name in cluster.endpoints for name in servers):
+            owner.refuse_lost_secrets(cluster)
         _refuse_replaced_containers(cluster, machines)
         owner.refuse_replaced_home(cluster, survey)
         # A machine is its creator's to remove, even if another cluster has adopted it.
@@ -208,6 +213,13 @@ def _refuse_orphans(cluster: Cluster, created: Sequence[Machine]) -> None:
         hint="hand it over first with `provision cluster export FILE`, and `provision cluster "
         "import --take-over FILE` in another workspace",
     )
+
+
+def _show_unlock_key(store: ClusterStore, show: Callable[[Effect], object]) -> None:
+    with suppress(DataError):  # Damaged secrets must not keep a cluster from being forgotten.
+        if autolock.KEY in store.read_secrets():
+            advice = "managers need it after a restart; `docker swarm unlock-key` prints it"
+            show(Effect("delete", "the", "swarm's unlock key", details=advice))
 
 
 def _forget(store: ClusterStore) -> None:

@@ -100,6 +100,17 @@ def test_a_workspace_without_the_state_changes_nothing(site: Site) -> None:
     assert site.on_both(f"{FINGERPRINT} {MARK}") == before
 
 
+def test_down_without_the_secrets_changes_nothing(site: Site, tmp_path: Path) -> None:
+    before = site.on_both(f"{FINGERPRINT} {MARK}")
+    secrets = site.home.state / "group_vars" / "all" / "secrets.yml"
+    copy = secrets.rename(tmp_path / "secrets.yml")
+    try:
+        assert "are lost; nothing was changed" in refusal(site.home, "down", "--yes")
+    finally:
+        copy.rename(secrets)
+    assert site.on_both(f"{FINGERPRINT} {MARK}") == before
+
+
 def test_nodes_without_a_mark_are_recognized_and_marked_without_a_restart(site: Site) -> None:
     marks, before = site.marks(), site.on_both(FINGERPRINT)
     assert [mark["parts"] for mark in marks] == [{"consul": "own", "swarm": "own"}] * 2
