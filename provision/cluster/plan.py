@@ -176,6 +176,7 @@ def propose(
         endpoints=endpoints | new_servers,
         new=new_servers,
     )
+    survey = _with_unclaimed_servers(survey, cluster)
     if install:
         failures |= {n: e for n, e in servers.unknown(cluster, survey).items() if n in new_servers}
     swarm.adapt(preview, survey, request)
@@ -260,6 +261,19 @@ def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan
             all_effects += restart.of_restart(survey, [change.node])
             all_effects += effects.of_temporary_containers(survey, change.node)
     return replace(plan, changes=all_changes, effects=all_effects)
+
+
+def _with_unclaimed_servers(survey: Survey, cluster: Cluster) -> Survey:
+    """Count stored servers as new until they have a mark, as after ``up --no-install``."""
+    if cluster.store.imported.exists():
+        return survey
+    names = {node.name for node in cluster.declaration.servers}
+    unclaimed = {
+        name: replace(node, is_new=True)
+        for name, node in survey.nodes.items()
+        if name in names and owner.mark_of(node) is None
+    }
+    return replace(survey, nodes={**survey.nodes, **unclaimed})
 
 
 def _machines(present: Cluster | None, cluster: Cluster) -> list[Machine]:

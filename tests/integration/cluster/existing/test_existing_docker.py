@@ -118,6 +118,10 @@ def test_only_one_whole_swarm_is_adopted(cluster: CommandLine, servers: list[Ser
     assert f"has members that are not listed: {a.name} " in error
     error = cluster.run("up", *options(cluster, a), expect=2).stderr
     assert f"whose managers ({c.address}:2377) are not among the nodes" in error
+    cluster.run("up", "--no-install", *options(cluster, b, c))
+    error = cluster.run("up", *PACKAGES, expect=2).stderr
+    assert f"has members that are not listed: {a.name} " in error
+    cluster.run("down", "--forget", "--yes")
 
 
 def test_plan_names_what_is_adopted_and_what_changes(
@@ -191,13 +195,15 @@ def test_a_configuration_with_which_docker_does_not_start_is_rolled_back(
     assert [b.run(START), c.run(START)] == starts, "the restarts went on after the failure"
     assert c.run(NODES) == nodes
     changes = json.loads(cluster.run("plan", "--json", *PACKAGES).stdout)["changes"]
-    assert {change["node"] for change in changes} == {b.name, c.name}
+    assert changes == [], "a server has kept the configuration with which Docker does not start"
 
 
 def test_down_leaves_the_swarm_and_gives_the_configuration_back(
     cluster: CommandLine, servers: list[Server], originals: list[str]
 ) -> None:
     _, b, c = servers
+    result = cluster.run("down", "--forget", expect=2)
+    assert "will be deleted: the swarm's unlock key" in result.stdout + result.stderr
     result = cluster.run("down", "--yes")
     assert "will be kept: the swarm" in result.stdout + result.stderr
     assert [server.run(FILES) for server in servers] == originals
