@@ -64,6 +64,11 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
                 clean(f"cannot tell whether {name} has a Consul: {found['problem']}"),
                 hint="repair this, or run `provision up --no-consul`; nothing was changed",
             )
+        if survey.nodes[name].is_new and _has_other_secrets(cluster, name, found):
+            raise UsageError(
+                f"{name} runs the Consul of an earlier cluster; nothing was changed",
+                hint="run `provision cluster reclaim` with its servers, which keeps Consul's data",
+            )
     foreign = _foreign(answers)
     obstacles = {
         name: [*map(str, found.get("obstacles", ()))]
@@ -77,6 +82,15 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
             + "".join(f"\n  {clean(line)}" for line in lines),
             hint=clean(f"correct this, or choose another way. {hint}"),
         )
+
+
+def _has_other_secrets(cluster: Cluster, name: str, found: Mapping[str, Any]) -> bool:
+    """Return whether the role's own agent runs with a gossip key that the cluster lacks."""
+    digests = found.get("key_digests") or ()
+    if found.get("origin") != "own" or not found.get("running") or not digests:
+        return False
+    key = str(declared_variables(cluster, name).get(GOSSIP_KEY, ""))
+    return hashlib.sha256(key.encode()).hexdigest() not in digests
 
 
 def changes(cluster: Cluster, survey: Survey) -> Iterable[Change]:

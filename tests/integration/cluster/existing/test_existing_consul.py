@@ -243,3 +243,14 @@ def test_an_emptied_server_that_runs_again_is_no_survivor(
     assert f"kept: the data of {a.name}\n" in output
     assert f"discarded: {b.name} (has no data)" in output
     assert value(cluster) == "precious"
+
+
+def test_the_consul_that_down_has_kept_is_reclaimed_and_gets_no_new_secrets(
+    cluster: CommandLine, servers: list[Server]
+) -> None:
+    cluster.run("down", "--yes")
+    message = refusal(cluster, "up", *PACKAGES, *inventories(cluster, servers))
+    assert "runs the Consul of an earlier cluster" in message
+    assert "cluster reclaim" in message
+    cluster.run("cluster", "reclaim", "--yes", *PACKAGES, *inventories(cluster, servers))
+    assert value(cluster) == "precious"
