@@ -147,4 +147,6 @@ def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
             yield volume_effect("delete", volume)
     if reason := survey.why_unknown(name):
         details = f"they cannot be listed until it runs and answers: {reason}"
-        yield Effect("delete", "all", "volumes", name, details, loses_data=not force)
+        # --force gives up a machine that is lost, but not a disk that is still there.
+        is_given_up = force and name not in survey.disks
+        yield Effect("delete", "all", "volumes", name, details, loses_data=not is_given_up)

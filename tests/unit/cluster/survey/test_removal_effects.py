@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -175,3 +176,10 @@ def test_the_question_on_a_terminal_names_the_loss() -> None:
 def test_a_name_from_a_node_cannot_forge_a_line() -> None:
     effect = Effect("delete", "volume", "a\x1b[2K\nnothing would change", "n2")
     assert str(effect) == "will be deleted: volume a nothing would change on n2"
+
+
+def test_force_does_not_give_up_a_disk_that_cannot_be_listed() -> None:
+    silent = survey(is_silent=True)
+    (name,) = silent.silent
+    disk = dataclasses.replace(survey().nodes[name], engine_error="too large")
+    assert losses(dataclasses.replace(silent, disks={name: disk}), force=True) == ["volumes"]
