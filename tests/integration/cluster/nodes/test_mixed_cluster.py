@@ -83,6 +83,7 @@ def test_a_rolling_upgrade_continues_after_it_was_killed(cluster: CommandLine) -
     cluster.on(1, _SERVICE)
     wait_for_service(cluster, 1)
     leader = _move_leader_off_first_node(cluster)
+    cluster.run("swarm", "autolock", "on")  # Managers come back locked from backup and upgrade.
     plan = cluster.run("swarm", "upgrade", "--check").stdout
     assert re.search(rf"^{cluster.node(2)} .*docker\.io 20\.10\.5\S* -> 20\.10\.2", plan, re.M)
     assert re.search(rf"^{cluster.node(3)} .*docker\.io 20\.10\.2\S* -> 2[6-9]\.", plan, re.M)
@@ -106,6 +107,7 @@ def test_a_rolling_upgrade_continues_after_it_was_killed(cluster: CommandLine) -
     wait_for_service(cluster, 1)
     second_output = cluster.run("swarm", "upgrade").stdout
     assert "all nodes have the latest version" in second_output
+    cluster.run("swarm", "autolock", "off")
 
 
 def _move_leader_off_first_node(cluster: CommandLine) -> str:
