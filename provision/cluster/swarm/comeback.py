@@ -208,6 +208,8 @@ def _wait_for_tasks(
                     waiting[task] = latest_error(task.slot.history(all_tasks, identity))
         if not waiting:
             return
+    with suppress(NoAnswer):  # Swarm deletes the anonymous volumes of a task that never started.
+        on_node(view, node, "begin", {"node": "", "tasks": []}, [])
     lines = [f"{task.slot}{f' ({why})' if why else ''}" for task, why in waiting.items()]
     message = f"these tasks do not run again after {seconds:g} s: {', '.join(lines)}"
     if any(task.is_held for task in waiting):
