@@ -9,12 +9,13 @@ from typing import Any
 
 from provision.access.swarm import members, tasks
 from provision.access.view import Node
-from provision.cluster.operation import Operation
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Service, Survey
 from provision.cluster.swarm import pins
 from provision.errors import MachineError
 from provision.terminal import clean
+from provision.waiting import attempts
 
 
 def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: datetime) -> None:
@@ -31,9 +32,12 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
     """
     view = operation.view
     skip = dict.fromkeys(before.silent, "it did not answer")
-    survey = look(operation.cluster, operation.sessions, parts=["engine"], skip=skip)
-    own = survey.nodes.get(manager.name)
-    if own is None or own.services is None:
+    for _ in attempts(SETTLE_TIMEOUT, 1):
+        survey = look(operation.cluster, operation.sessions, parts=["engine"], skip=skip)
+        own = survey.nodes.get(manager.name)
+        if own is not None and own.services is not None:
+            break
+    else:
         raise MachineError(
             "the manager leads the swarm, but does not list its services",
             host=manager.name,
