@@ -76,7 +76,15 @@ def reclaim(
         _ask(cluster, consent)
         if identity:  # The driver accepts only containers with this ID.
             store.write_file(store.identity_file, f"{identity}\n")
-        survey = _connect(cluster, sessions, progress)
+        try:
+            survey = _connect(cluster, sessions, progress)
+        except (MachineError, Unreachable) as error:
+            if has_state:  # All other commands point here, and this one needs every stored node.
+                error.hint = (
+                    "start it and run the same command again; if it is lost, set PROVISION_DIR to "
+                    "an empty folder and reclaim the other nodes there"
+                )
+            raise
         marks = _own_marks(cluster, survey)
         view = cluster.view(sessions)
         with_consul = [node for node in view.nodes if survey.nodes[node.name].owner.get("consul")]
