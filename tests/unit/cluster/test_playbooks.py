@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 
 from provision.cluster import playbooks
+from provision.cluster.project_file import ProjectFile
 from provision.errors import MachineError
 from provision.inventory import load_inventory
+from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from tests.unit.runner.harness import Project
 from tests.unit.runner.local_sessions import LocalSessions
@@ -39,9 +41,13 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 def cluster_of(inventory: Path) -> Any:
-    store = SimpleNamespace(inventory=inventory, pending_handlers=inventory.with_name("owed"))
+    store = ClusterStore(inventory.parent, "lab")
+    store.inventory, store.pending_handlers = inventory, inventory.with_name("owed")
     return SimpleNamespace(
-        store=store, variables={}, inventory=lambda: load_inventory([str(inventory)])
+        store=store,
+        project=ProjectFile(),
+        variables={},
+        inventory=lambda: load_inventory([str(inventory)]),
     )
 
 
@@ -97,22 +103,28 @@ def test_nothing_replaces_the_variables_that_name_files_of_the_controller(
         assert playbooks.run_playbooks(cluster, ["work"], sessions=sessions).exit_code == 0
 
 
-@pytest.mark.parametrize(
-    ("name", "copied"),
-    [("clients.pem", 3), ("../../secret", 0), ("..", 0), (".", 0), ("/etc/shadow", 0), ("", 0)],
-)
+@pytest.mark.parametrize("name", ["clients.pem", "../secret", "..", ".", "/etc/shadow", ""])
 def test_the_docker_role_copies_ca_certificates_only_from_its_tls_folder(
-    tmp_path: Path, name: str, copied: int
+    tmp_path: Path, name: str
 ) -> None:
     project = Project(tmp_path)
     for file in ("tls/clients.pem", "tls/servers/a.pem", "tls/servers/a-key.pem", "secret"):
-        project.write(file, "x")
-    role = Path(__file__).parents[3] / "playbooks" / "roles" / "docker" / "tasks"
-    sessions = LocalSessions(lambda target, request: {"changed": True})
+        project.write(file, f"text of {file}")
+    role = Path(__file__).parents[3] / "playbooks" / "roles" / "docker"
+    sessions = LocalSessions(lambda target, request: {"rc": 1, "stderr": "stop here"})
     project.tasks(
-        f"- include_tasks: {role}/certificate.yml",
+        f"- include_role: {{name: {role}, tasks_from: configure.yml}}",
         hosts="a",
         sessions=sessions,
-        extra_vars={"docker_tls_files": f"{tmp_path}/tls", "docker_tls_clients": name},
+        extra_vars={
+            "docker_tls": True,
+            "docker_tls_files": f"{tmp_path}/tls",
+            "docker_tls_clients": name,
+            "docker_installed_version": "26.1.5",
+            "docker_address": "192.0.2.1",
+        },
     )
-    assert [module for _, module, _ in sessions.calls].count("copy") == copied
+    if name == "clients.pem":
+        assert "text of tls/clients.pem" in str(sessions.calls)
+    else:
+        assert sessions.calls == []

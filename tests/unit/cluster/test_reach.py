@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from provision.cluster import reach
+from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import MachineError, Unreachable
 from provision.machines.driver import Endpoint, Machine, MachineState
@@ -36,7 +37,7 @@ class Lab:
 
     def __init__(self, driver: FakeDriver, endpoint: Endpoint) -> None:
         self.driver, self.endpoints = driver, {"web-1": endpoint}
-        self.shape = type("Shape", (), {"named": ()})
+        self.declaration = Declaration((DeclaredNode("web-1", 1, role="manager"),))
 
 
 def machine_in(state: MachineState, port: int = 22, detail: str = "") -> ClusterMachine:

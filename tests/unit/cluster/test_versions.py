@@ -233,9 +233,10 @@ def test_a_new_machine_learns_what_an_old_cluster_runs(
         raise InterruptedError
 
     lab.surveys = [DEBIAN] * 3
-    monkeypatch.setattr(create, "_declare", lambda *_: lab.cluster)
+    monkeypatch.setattr(create, "_cluster_with", lambda *_: lab.cluster)
     monkeypatch.setattr(create, "prepare", lambda *_: None)
     monkeypatch.setattr(create, "with_baked_images", stop)
+    machine = create.MachineOptions(lab.cluster.declaration.names[-1])
     with pytest.raises(InterruptedError):
-        create.create(tmp_path, "lab", create.MachineOptions("m"), progress=print)
+        create.create(tmp_path, "lab", machine, progress=print)
     assert lab.variables["consul_remembered"]["version"] == "1.8.7"
