@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from provision import deprecation
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import ClusterView, Node
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from provision.inventory import Inventory
 
 
+@deprecation.keywords(shape="declaration")
 @dataclass(slots=True)
 class Cluster:
     """A cluster.
@@ -51,6 +53,11 @@ class Cluster:
     endpoints: dict[str, Endpoint]
     project: ProjectFile = dataclasses.field(default_factory=ProjectFile)
     variables: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        declaration: object = self.declaration
+        if isinstance(declaration, Shape):  # Programs for earlier releases pass a shape.
+            self.shape = declaration
 
     @classmethod
     def open(cls, workspace: Path, name: str) -> Cluster:

@@ -1,6 +1,7 @@
 """The modules and names of earlier releases, which stand for today's.
 
-``table.txt`` says where each one is now, and ``removed`` has those without a successor.
+``table.txt`` says where each one is now, and ``removed`` and ``clusters`` have those without a
+successor.
 ``provision.old_imports`` imports this package when a program asks for something that is missing.
 """
 
