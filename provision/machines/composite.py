@@ -39,8 +39,14 @@ class CompositeDriver:
         return self.of(spec.name).create(cluster, spec, progress)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
-        machines = [machine for driver in self._drivers() for machine in driver.machines(cluster)]
-        return sorted(machines, key=lambda machine: machine.index)
+        machines: dict[str, Machine] = {}
+        for driver in self._drivers():
+            for machine in driver.machines(cluster):
+                # A workspace that imported the cluster before it took it over also lists the
+                # created machines as servers.
+                if machine.name not in machines or self.of(machine.name).name == driver.name:
+                    machines[machine.name] = machine
+        return sorted(machines.values(), key=lambda machine: machine.index)
 
     def subnet(self, cluster: ClusterSpec) -> str | None:
         return self._main.subnet(cluster)
