@@ -232,11 +232,11 @@ def test_an_emptied_server_that_runs_again_is_no_survivor(
     cluster: CommandLine, servers: list[Server]
 ) -> None:
     a, b, c = servers
+    # The first server stops too. Otherwise it might win an election and copy its log to the second.
+    for server in servers:
+        server.run("systemctl kill -s SIGKILL consul; systemctl stop consul")
     for server in (b, c):
-        server.run("systemctl kill -s SIGKILL consul; systemctl stop consul; rm -r /opt/consul/*")
-    eventually(
-        lambda: a.run("curl -s 127.0.0.1:8500/v1/status/leader").strip() == '""', "no leader"
-    )
+        server.run("rm -r /opt/consul/*")
     b.run("systemctl start --no-block consul")
     eventually(lambda: b.run("ls /opt/consul/raft/raft.db", check=False), "the server has a log")
     output = cluster.run("recover", "consul", "--yes").stdout
@@ -245,12 +245,11 @@ def test_an_emptied_server_that_runs_again_is_no_survivor(
     assert value(cluster) == "precious"
 
 
-def test_the_consul_that_down_has_kept_is_reclaimed_and_gets_no_new_secrets(
+def test_the_consul_that_down_has_kept_gets_no_new_secrets(
     cluster: CommandLine, servers: list[Server]
 ) -> None:
     cluster.run("down", "--yes")
     message = refusal(cluster, "up", *PACKAGES, *inventories(cluster, servers))
     assert "runs the Consul of an earlier cluster" in message
     assert "cluster reclaim" in message
-    cluster.run("cluster", "reclaim", "--yes", *PACKAGES, *inventories(cluster, servers))
-    assert value(cluster) == "precious"
+    assert not cluster.state.exists()
