@@ -37,7 +37,7 @@ def find(node, merged, request):
     if os.path.exists(ROOT + "/var/snap/docker/current"):
         found.append("Docker is installed as a snap. Move its data to a Docker from a package.")
     if not found and daemon_json.differences(node.settings, merged):
-        found += _validation(merged)
+        found += _validation(merged, request)
     return list(dict.fromkeys(found))
 
 
@@ -176,7 +176,9 @@ def _has_data(root):
     return any(glob.glob(f"{glob.escape(ROOT + root)}/{pattern}") for pattern in patterns)
 
 
-def _validation(merged):
+def _validation(merged, request):
+    if request["tls_port"]:  # Newer Engines load the certificates, which may not be written yet.
+        merged = {key: value for key, value in merged.items() if key not in daemon_json.TLS}
     if engine_unit.is_installed():
         command = ("dockerd", "--validate", "--config-file", "/dev/stdin")
         is_valid, output = engine_unit.run(*command, text=json.dumps(merged))
