@@ -93,7 +93,7 @@
       when: not ansible_check_mode or docker_version_output.rc == 0
 
     # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
-    - name: Compare the running Docker with its configuration
+    - name: Compare the running Docker with its configuration  # noqa: command-instead-of-module
       ansible.builtin.shell: >-
         systemctl is-active --quiet docker.service || exit 3;
         find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid 2>/dev/null; exit 0

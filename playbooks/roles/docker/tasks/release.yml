@@ -2,7 +2,7 @@
 - name: Remove the role's settings and files
   ansible.builtin.command:
     argv: "{{ docker_program }}"
-    stdin: "{{ {'modules': docker_modules, 'action': 'release', 'request': {'restart': docker_restart | bool} } | to_json }}"
+    stdin: "{{ {'modules': docker_modules, 'action': 'release', 'request': {'restart': docker_restart | bool}} | to_json }}"
   register: docker_released
   no_log: true  # The input is a long program.
   changed_when: docker_released.rc | default(1) == 0 and (docker_released.stdout | from_json).files | length > 0
