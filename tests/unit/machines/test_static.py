@@ -169,7 +169,10 @@ def test_a_mixed_cluster_uses_the_driver_of_each_machine(
     first, second = StaticDriver(), StaticDriver()
     second.name = "other"
     composite_driver = CompositeDriver(first, {"db-1": second})
-    composite_driver.create(cluster, spec(server[0]), lambda m, line: None)
+    endpoint = composite_driver.create(cluster, spec(server[0]), lambda m, line: None)
     assert composite_driver.of("db-1") is second
     assert composite_driver.of("lab-node-1") is first
-    assert {machine.driver for machine in composite_driver.machines(cluster)} == {"static", "other"}
+    first.remember(cluster, "web", 102, endpoint)
+    # Both drivers read the same file, and therefore list both machines.
+    machines = [(machine.name, machine.driver) for machine in composite_driver.machines(cluster)]
+    assert machines == [("db-1", "other"), ("web", "static")]
