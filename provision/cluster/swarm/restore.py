@@ -195,7 +195,7 @@ def _refuse_members(
             f"these nodes are in a swarm: {', '.join(refused_nodes)}. Nothing was changed",
             hint="run `provision recover swarm` if managers of the swarm remain, because that "
             "loses fewer changes; otherwise run `provision --cluster NAME up` to restore to a new "
-            "cluster, or `docker swarm leave --force` on each of these nodes",
+            "cluster, which leaves this swarm as it is",
         )
 
 
