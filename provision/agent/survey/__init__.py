@@ -9,17 +9,23 @@ from __future__ import annotations
 import socket
 from typing import Any, Dict, Mapping
 
-from provision.agent.survey import consul, docker, engine, owner, stored
+from provision.agent.survey import consul, docker, engine, network, owner, stored, system
 
-_SECTIONS = {"owner": owner.read, "docker": docker.read, "consul": consul.read}
+_SECTIONS = {
+    "owner": owner.read,
+    "system": system.read,
+    "network": network.read,
+    "docker": docker.read,
+    "consul": consul.read,
+}
 
 
 def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     """Return the requested parts by name.
 
     Parameters:
-        requests: the settings of each part: ``engine``, ``folders``, ``owner``, ``docker`` or
-            ``consul``.
+        requests: the settings of each part: ``engine``, ``folders``, ``owner``, ``system``,
+            ``network``, ``docker`` or ``consul``.
     """
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
     info: Dict[str, Any] = {}

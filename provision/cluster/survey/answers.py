@@ -47,6 +47,8 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
         owner=dict(answer.get("owner", {})),
         docker=dict(answer.get("docker", {})),
         consul=dict(answer.get("consul", {})),
+        system=dict(answer.get("system", {})),
+        network=dict(answer.get("network", {})),
     )
 
 

@@ -13,7 +13,7 @@ from provision.access.agent_nodes import AgentNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster, target
-from provision.cluster.survey import consul, docker, owner
+from provision.cluster.survey import consul, docker, network, owner, system
 from provision.cluster.survey.answers import mounted_paths, read_node, with_users
 from provision.cluster.survey.model import Survey
 from provision.machines.composite import CompositeDriver
@@ -21,7 +21,13 @@ from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.ssh_files import known_hosts_text
 from provision.transport.session import Sessions
 
-SECTIONS = {"owner": owner, "docker": docker, "consul": consul}
+SECTIONS = {
+    "owner": owner,
+    "system": system,
+    "network": network,
+    "docker": docker,
+    "consul": consul,
+}
 """The parts of the survey that can refuse a plan and add lines to it, in this order."""
 
 PARTS = ("engine", *SECTIONS)

@@ -98,7 +98,8 @@ class NodeSurvey:
         available: the nodes of that swarm that are ready and take tasks.
         schedule: the tasks of that swarm, and what decides where they can run.
         has_metrics: whether Prometheus has stored metrics on the node.
-        owner, docker, consul: the answers of the files in ``provision.agent.survey``.
+        owner, docker, consul, system, network: the answers of the files in
+            ``provision.agent.survey``.
     """
 
     name: str
@@ -116,6 +117,8 @@ class NodeSurvey:
     owner: Mapping[str, Any] = field(default_factory=dict)
     docker: Mapping[str, Any] = field(default_factory=dict)
     consul: Mapping[str, Any] = field(default_factory=dict)
+    system: Mapping[str, Any] = field(default_factory=dict)
+    network: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def is_in_swarm(self) -> bool:
