@@ -6,7 +6,7 @@ import os
 import shlex
 import subprocess
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -82,21 +82,31 @@ class Server:
         return str(file)
 
 
-@contextmanager
-def existing_servers(folder: Path, count: int) -> Iterator[list[Server]]:
-    """Create servers on one network, and remove them afterward.
+def server_image() -> str:
+    """Return the image of servers.
 
     Set ``TEST_SERVER_IMAGE`` to a baked image to avoid a new bake after each change of a role.
     """
     variables = dict(option.split("=") for option in PACKAGES[1::2])
     image = os.environ.get("TEST_SERVER_IMAGE")
-    image = image or bake("bookworm", variables, progress=print_progress).image
+    return image or bake("bookworm", variables, progress=print_progress).image
+
+
+def set_up_servers(servers: Sequence[Server]) -> None:
+    """Remove what provision has put into the servers' image, and start Docker."""
+    script = _AS_PACKAGED + data_keepers.IMPORT_IMAGE
+    with ThreadPoolExecutor(len(servers)) as pool:
+        list(pool.map(lambda server: server.run(script), servers))
+
+
+@contextmanager
+def existing_servers(folder: Path, count: int) -> Iterator[list[Server]]:
+    """Create servers on one network, and remove them afterward."""
+    image = server_image()
     lab = new_lab(folder)
     try:
         servers = [Server(node) for node in lab.grow(count, image=image)]
-        script = _AS_PACKAGED + data_keepers.IMPORT_IMAGE
-        with ThreadPoolExecutor(count) as pool:
-            list(pool.map(lambda server: server.run(script), servers))
+        set_up_servers(servers)
         yield servers
     finally:
         lab.destroy()
