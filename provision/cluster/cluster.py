@@ -286,10 +286,11 @@ class Cluster:
 
     def targets(self) -> dict[str, Target]:
         """Return the connection settings of each machine by name."""
-        return {
-            name: target(name, endpoint, self.store.known_hosts)
-            for name, endpoint in self.endpoints.items()
-        }
+        return {name: self.target(name) for name in self.endpoints}
+
+    def target(self, name: str) -> Target:
+        """Return the connection settings of a machine, with its pinned host key."""
+        return target(name, self.endpoints[name], self.store.known_hosts)
 
     @property
     def consul(self) -> ConsulTokens | None:

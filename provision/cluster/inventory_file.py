@@ -96,6 +96,8 @@ def _host_vars(node: Node, endpoint: Endpoint, known_hosts: Path) -> dict[str, A
         "cluster_address": node.address,
         "swarm_availability": node.availability,
     }
+    if endpoint.listen_address:
+        variables["cluster_listen_address"] = endpoint.listen_address
     if endpoint.key_file:
         variables["ansible_ssh_private_key_file"] = str(endpoint.key_file)
     return variables

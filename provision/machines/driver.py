@@ -10,7 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
+from provision import hostport
 from provision.errors import UsageError
+from provision.machines.destination import Destination
 from provision.transport.target import check_names, split_jump
 
 ENGINE_PORT = 2376
@@ -71,6 +73,13 @@ class Endpoint:
         connect_timeout: seconds to wait for each step of a login; emulated machines need more.
         published: maps a port of the machine to the port at ``address`` that forwards to it.
             Empty if the controller can reach the machine's own ports.
+        destination: an existing server as the user wrote it, ``[user@]host[:port]``. The user's
+            ssh resolves it for each connection; ``address``, ``user`` and ``port`` are the result
+            at the last ``up``. Empty for a created machine, which ignores the user's configuration.
+        ssh_arguments: the user's options of ssh for this server.
+        ssh_settings: the other settings that ssh resolved at the last ``up``, as ``keyword value``.
+            They go into the cluster's ``ssh_config``.
+        listen_address: address on which the cluster's ports listen; empty for all addresses.
     """
 
     address: str
@@ -82,10 +91,20 @@ class Endpoint:
     jump_hosts: Sequence[str] = ()
     connect_timeout: float = 10
     published: Mapping[int, int] = field(default_factory=dict)
+    destination: str = ""
+    ssh_arguments: Sequence[str] = ()
+    ssh_settings: Sequence[str] = ()
+    listen_address: str = ""
 
     def __post_init__(self) -> None:
         check_names(self.address, self.user)
         check_names(self.cluster_address or self.address)
+        check_names(self.listen_address or self.address)
+        if self.destination:
+            Destination.parse(self.destination)
+        for text in (*self.ssh_arguments, *self.ssh_settings):
+            if re.search(r"[\0\r\n]", text):
+                raise UsageError(f"the SSH option {text!r} contains a line break")
         for jump in self.jump_hosts:
             split_jump(jump)
         if not isinstance(self.port, int) or not 0 < self.port < 65536:
@@ -97,6 +116,14 @@ class Endpoint:
         for key in self.host_keys:
             if not _HOST_KEY.fullmatch(key):
                 raise UsageError(f"{key!r} is not a host key", hint="write it as TYPE BASE64")
+
+    @property
+    def proxy(self) -> str:
+        """The jump hosts or the ProxyCommand through which ssh reaches the machine, or ""."""
+        settings = dict(line.partition(" ")[::2] for line in self.ssh_settings)
+        return ",".join(self.jump_hosts) or settings.get(
+            "proxyjump", settings.get("proxycommand", "")
+        )
 
     def at(self, port: int) -> tuple[str, int]:
         """Return the address and port at which the controller reaches a port of the machine.
@@ -115,8 +142,7 @@ class Endpoint:
     @property
     def engine_url(self) -> str:
         """The URL of the machine's Docker Engine, in the format of DOCKER_HOST."""
-        address, port = self.at(ENGINE_PORT)
-        return f"tcp://{address}:{port}"
+        return f"tcp://{hostport.join(*self.at(ENGINE_PORT))}"
 
 
 @dataclass(frozen=True, slots=True)

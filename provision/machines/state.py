@@ -12,6 +12,7 @@ from types import MappingProxyType, NoneType, UnionType
 from typing import Any, get_args, get_origin, get_type_hints
 
 from provision.errors import UsageError
+from provision.machines.destination import Destination
 from provision.machines.driver import Endpoint, MachineSpec
 from provision.machines.old_shape import to_declaration, to_shape
 from provision.transport.target import check_names
@@ -32,7 +33,28 @@ def _list_nodes(document: Document) -> None:
     document["declaration"] = to_declaration(document.pop("shape", {}), document["cluster"])
 
 
-MIGRATIONS: Mapping[int, Callable[[Document], None]] = {1: _add_published_ports, 2: _list_nodes}
+def _add_destinations(document: Document) -> None:
+    """Format 3 did not distinguish the endpoints of servers from those of created machines."""
+    drivers = {
+        node["name"]: node.get("driver") for node in document["declaration"].get("nodes", ())
+    }
+    for name, record in document.get("machines", {}).items():
+        if (drivers.get(name) or document["driver"]) == "static":
+            add_destination(record["endpoint"])
+
+
+def add_destination(endpoint: Document) -> Document:
+    """Give the JSON of a server's endpoint a destination, if it is from format 3 or earlier."""
+    destination = Destination(endpoint["address"], endpoint["user"], endpoint.get("port", 22))
+    endpoint.setdefault("destination", str(destination))
+    return endpoint
+
+
+MIGRATIONS: Mapping[int, Callable[[Document], None]] = {
+    1: _add_published_ports,
+    2: _list_nodes,
+    3: _add_destinations,
+}
 """Functions that change a document of a format into one of the next format.
 
 To change the layout of the state, including the declaration, add a function. Exports contain the
@@ -196,7 +218,7 @@ def load_endpoint(document: Mapping[str, Any]) -> Endpoint:
     """
     values = dict(document)
     values["key_file"] = Path(values["key_file"]) if values.get("key_file") else None
-    for name in ("host_keys", "jump_hosts"):
+    for name in ("host_keys", "jump_hosts", "ssh_arguments", "ssh_settings"):
         values[name] = tuple(values.get(name, ()))
     published = dict(values.get("published", {}))
     values["published"] = {

@@ -22,7 +22,7 @@ from provision.machines.driver import (
 )
 from provision.machines.places import SERVERS_FILE
 from provision.machines.ssh_greeting import fingerprint, read_host_key, ssh_problem
-from provision.machines.state import load_endpoint
+from provision.machines.state import add_destination, load_endpoint
 from provision.machines.store import rename_hint
 
 MACHINE_OPTIONS: Mapping[str, str] = {
@@ -33,6 +33,9 @@ MACHINE_OPTIONS: Mapping[str, str] = {
     "fingerprint": "SHA256:... of the host key; default: pin the key on first use",
     "host-key": "TYPE BASE64; pin this key without connecting to the server",
     "cluster-address": "address that other nodes use; default: the address",
+    "listen-address": "address on which the cluster's ports listen; default: all",
+    "local-address": "the server's side of an SSH connection; default: ask the server",
+    "ssh-arguments": "options of ssh, quoted as in a shell",
     "jump": "jump hosts as [user@]host[:port], separated by commas",
 }
 """The valid keys of a server's MachineSpec.options."""
@@ -201,7 +204,7 @@ class StaticDriver:
         try:
             document = json.loads(file.read_text(encoding="utf-8"))
             return {
-                name: (int(entry.pop("index")), load_endpoint(entry))
+                name: (int(entry.pop("index")), load_endpoint(add_destination(entry)))
                 for name, entry in document.items()
             }
         except FileNotFoundError:
@@ -286,6 +289,7 @@ def _server(spec: MachineSpec) -> Endpoint:
         port=int(options.get("port") or 22),
         key_file=key_file,
         cluster_address=options.get("cluster-address") or _ip_address(address, spec.name),
+        listen_address=options.get("listen-address", ""),
         jump_hosts=tuple(filter(None, options.get("jump", "").split(","))),
     )
 
