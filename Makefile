@@ -25,7 +25,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-fast lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-startup \
+.PHONY: help demo down test test-fast test-long lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-startup \
 	bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -49,7 +49,10 @@ down: ## Remove the cluster of `make demo`
 
 test: test-prerequisites ## Run everything that CI runs
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
-	$(PYTEST_ON_NODES) tests/integration tests/compat tests/contract tests/unit
+	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/contract tests/unit
+
+test-long: node-image ## Run the test files that have slow scenarios, including those scenarios
+	$(PYTEST_ON_NODES) $$(grep -rl --include='test_*.py' 'mark\.long' tests)
 
 lint: $(VENV)/.installed ## Check formatting, types, import layers, security and documentation
 	$(VENV)/bin/ruff format --check .
@@ -80,7 +83,7 @@ node-image: test-prerequisites
 	$(PROVISION) image bake
 
 integration: node-image ## Run the tests on real nodes
-	$(PYTEST_ON_NODES) tests/integration
+	$(PYTEST_ON_NODES) -m "not long" tests/integration
 
 test-lowest: test-prerequisites ## Run unit and SSH tests with the oldest dependencies that pyproject.toml allows
 	$(WITH_ENGINE) scripts/lowest-versions -n $(WORKERS) -q -k "not can_be_requested_are_valid" $(FAST_TESTS) \

@@ -21,6 +21,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
 
 PLAYBOOKS = ("copy/site.yml", "copy/monitoring.yml")
 
+INSTALL_PYTHON_APT = ("--become", "-m", "apt", "-a", "name=apt")
+"""The apt module installs python3-apt when it first runs, which it cannot do under Mitogen."""
+
 
 def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str) -> str:
     """Run one of Ansible's programs with the cluster's inventory, and return its output."""
@@ -44,6 +47,22 @@ def run_ansible(cluster: CommandLine, name: str, *arguments: str, strategy: str)
     return result.stdout
 
 
+def test_ansible_playbook_forms_a_cluster_that_bootstrap_leaves_unchanged(tmp_path: Path) -> None:
+    cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
+    node = ("--nodes", "1", "--driver", "docker", "--image", image_with_docker())
+    try:
+        cluster.run("up", *node, "--no-install")
+        run_ansible(cluster, "ansible", "all", *INSTALL_PYTHON_APT, strategy="linear")
+        arguments = ("-e", "docker_python_sdk=true", str(resource("playbooks", "site.yml")))
+        run_ansible(cluster, "ansible-playbook", *arguments, strategy="mitogen_linear")
+        assert changes(cluster.run("bootstrap").stdout) == 0
+        assert not any(cluster.verify().values())
+    finally:
+        if cluster.state.exists():
+            cluster.run("down", "--yes", expect=None)
+
+
+@pytest.mark.long
 def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path: Path) -> None:
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     # Two nodes suffice for all roles: a manager and Consul server, and a worker and Consul client.
@@ -54,10 +73,8 @@ def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path
         cluster.run(*up, "--nodes", "2", "--image", image_with_docker())
         variables = cluster.state / "group_vars" / "all" / "monitoring.yml"
         variables.write_text(f"monitoring: true\nmonitoring_host: {cluster.node(1)}\n")
-        # Ansible's own SSH connection has to work with the inventory. The apt module also
-        # installs python3-apt here, which it cannot do under Mitogen.
-        apt = ("--become", "-m", "apt", "-a", "name=apt")
-        run_ansible(cluster, "ansible", "all", *apt, strategy="linear")
+        # Ansible's own SSH connection has to work with the inventory.
+        run_ansible(cluster, "ansible", "all", *INSTALL_PYTHON_APT, strategy="linear")
         # Mitogen runs the same modules, but does not start Python again for each task.
         arguments = ("-e", "docker_python_sdk=true", *PLAYBOOKS)
         # The roles have to work in a copy that has no folder templates beside it.

@@ -119,7 +119,14 @@ def database(cluster: CommandLine) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("database")
-@pytest.mark.parametrize("name", ["swarm-leader", "node-loss", "partition"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param("swarm-leader", marks=pytest.mark.long),
+        "node-loss",
+        pytest.param("partition", marks=pytest.mark.long),
+    ],
+)
 def test_a_drill_loses_no_writes_and_reports_plausible_times(
     cluster: CommandLine, name: str
 ) -> None:

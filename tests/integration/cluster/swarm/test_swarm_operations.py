@@ -192,6 +192,7 @@ def test_a_plan_changes_nothing(lab: CommandLine) -> None:
     assert "nothing would change" in lab.run("plan").stdout
 
 
+@pytest.mark.long
 def test_a_rolling_restart_of_engines_keeps_services_running(lab: CommandLine) -> None:
     service = f"docker service create -q --name steady --replicas 2 {OPTIONS}"
     command = f"sleep {random.randrange(10**8, 10**9)}"  # no other process has this command
@@ -280,6 +281,7 @@ def test_up_completes_a_killed_removal_of_a_node(lab: CommandLine) -> None:
     )
 
 
+@pytest.mark.long
 def test_a_replaced_manager_keeps_its_name_role_and_labels(
     lab: CommandLine,
 ) -> None:

@@ -94,6 +94,7 @@ def test_a_box_file_is_imported_and_errors_of_virtualbox_are_explained(
     virtualbox.manage("unregistervm", master, "--delete")
 
 
+@pytest.mark.long
 def test_up_boots_debians_image_after_it_was_killed_during_the_conversion(virtualbox):
     with subprocess.Popen(
         [sys.executable, "-m", "provision", *UP],
@@ -112,6 +113,7 @@ def test_up_boots_debians_image_after_it_was_killed_during_the_conversion(virtua
     assert virtualbox.machines() == [NODE]
 
 
+@pytest.mark.long
 def test_the_machine_has_its_name_address_disk_and_only_the_clusters_key(virtualbox):
     address = virtualbox.provision("machine", "ip", NODE).strip()
     script = "hostname; hostname -I; df --output=size -BG /; cat /home/*/.ssh/authorized_keys"
@@ -124,6 +126,7 @@ def test_the_machine_has_its_name_address_disk_and_only_the_clusters_key(virtual
     assert keys == [json.loads(shape.read_text())["public_key"]]
 
 
+@pytest.mark.long
 def test_down_removes_machines_disks_and_networks(virtualbox):
     virtualbox.provision("down", "--yes")
     for kind in ("vms", "hdds", "hostonlyifs"):
