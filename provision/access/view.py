@@ -97,6 +97,7 @@ class Node:
         swarm: ``manager`` or ``worker``.
         consul: ``server`` or ``client``; "" in a cluster without Consul.
         availability: the swarm availability: ``active``, ``pause`` or ``drain``.
+        host_name: the host name by which Swarm knows the node, if it differs from ``name``.
     """
 
     name: str
@@ -104,6 +105,7 @@ class Node:
     swarm: str
     consul: str
     availability: str = "active"
+    host_name: str = ""
 
     @property
     def roles(self) -> str:
@@ -200,6 +202,7 @@ class ClusterView:
             persist despite waiting, for example because the node is stopped.
         given_up: set when checks must stop waiting.
         unformed: the parts, ``consul`` and ``swarm``, that are known never to have been formed.
+        all_pairs: whether checks between nodes test every pair, instead of a few peers per node.
     """
 
     nodes: Sequence[Node]
@@ -208,6 +211,7 @@ class ClusterView:
     is_lasting: Callable[[str, str], bool] = lambda check, node: False
     given_up: threading.Event = field(default_factory=threading.Event)
     unformed: Sequence[str] = ()
+    all_pairs: bool = False
 
     @property
     def has_consul(self) -> bool:

@@ -36,6 +36,11 @@ if TYPE_CHECKING:
     metavar="FILE",
     help="Write a JSON report.",
 )
+@click.option(
+    "--all-pairs",
+    is_flag=True,
+    help="Test the network between all pairs of nodes, instead of three peers per node.",
+)
 @html_option
 @common_options
 @click.pass_context
@@ -46,6 +51,7 @@ def command(
     keyword: str | None,
     junit: Path | None,
     json_report: Path | None,
+    all_pairs: bool = False,
 ) -> int:
     """Check that the cluster works.
 
@@ -71,6 +77,7 @@ def command(
             started=report.start,
             report=report.add,
             tracebacks=common.verbosity >= 3,
+            all_pairs=all_pairs,
         )
         report.end()
     if common.record:
