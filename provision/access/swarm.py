@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -26,10 +27,12 @@ class Member:
 
     Parameters:
         id: the node's ID in the swarm.
+        name: its name in the cluster; see ``name_of_host``.
         state: ``ready``, ``down``, ``disconnected`` or ``unknown``.
         reachability: ``reachable``, ``unreachable`` or ``unknown`` for managers, "" for workers.
         engine: the version of the Docker Engine.
         authority: the CA certificate that the node trusts, in PEM, or "" if it is unknown.
+        host_name: the name that the swarm and its placement constraints use.
     """
 
     id: str
@@ -42,11 +45,38 @@ class Member:
     labels: Mapping[str, str]
     engine: str
     authority: str
+    host_name: str = ""
 
     @property
     def manager(self) -> bool:
         """Return whether the node is a manager now. ``role`` is only the desired role."""
         return self.reachability != ""
+
+
+def name_of_host(nodes: Sequence[Node], host_name: str) -> str:
+    """Return the name of the node with a host name. Hosts outside the cluster keep theirs."""
+    for node in nodes:
+        if (node.host_name or node.name) == host_name:
+            return node.name
+    # Commands would otherwise take this member for the node that has its host name as a name.
+    is_taken = any(node.name == host_name for node in nodes)
+    return f"host {host_name}" if is_taken else host_name
+
+
+def node_name(nodes: Sequence[Node], row: Mapping[str, Any]) -> str:
+    """Return the name of the node that an entry of the Engine's ``/nodes`` describes."""
+    return name_of_host(nodes, _host_name(row))
+
+
+def renamed(node: Node, host_name: str) -> Finding | None:
+    """Return a finding if a node's host name is not the one that the cluster has recorded."""
+    recorded = node.host_name or node.name
+    if host_name == recorded:
+        return None
+    hint = "run `provision up` to record it, if this is an existing server"
+    if not re.fullmatch(r"[\d.]+|.*:.*", recorded):  # An address is no host name.
+        hint += f", or `hostnamectl set-hostname {recorded}` on the node to change it back"
+    return Finding(node.name, f"has the host name {host_name}", hint=hint)
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
@@ -85,7 +115,8 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
 
 def members(view: ClusterView, manager: Node) -> list[Member]:
     """Return all nodes of the swarm. Raises NoAnswer if the manager is down or has no quorum."""
-    return [_member(row) for row in view.engine(manager, "list the swarm's nodes").get("/nodes")]
+    rows = view.engine(manager, "list the swarm's nodes").get("/nodes")
+    return [_member(node_name(view.nodes, row), row) for row in rows]
 
 
 def member(view: ClusterView, manager: Node, name: str) -> Member:
@@ -126,12 +157,16 @@ def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
 
 
-def _member(row: Mapping[str, Any]) -> Member:
+def _host_name(row: Mapping[str, Any]) -> str:
+    return str((row.get("Description") or {}).get("Hostname", ""))
+
+
+def _member(name: str, row: Mapping[str, Any]) -> Member:
     manager, spec = row.get("ManagerStatus") or {}, row["Spec"]
     description = row.get("Description") or {}
     return Member(
         id=row["ID"],
-        name=str(description.get("Hostname", "")),
+        name=name,
         role=spec["Role"],
         availability=spec["Availability"],
         state=row["Status"]["State"],
@@ -140,4 +175,5 @@ def _member(row: Mapping[str, Any]) -> Member:
         labels=spec.get("Labels") or {},
         engine=str((description.get("Engine") or {}).get("EngineVersion", "")),
         authority=str((description.get("TLSInfo") or {}).get("TrustRoot", "")),
+        host_name=_host_name(row),
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from provision.access.swarm import node_name
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.drills.drill import DrillRun
 from provision.errors import MachineError, UsageError
@@ -32,14 +33,18 @@ def first_servers_leader(view: ClusterView) -> Node | None:
 
 def swarm_leader(view: ClusterView, source: Node) -> Node | None:
     rows = _node_rows(view, source)
-    leaders = {_name(row) for row in rows if (row.get("ManagerStatus") or {}).get("Leader")}
+    leaders = {
+        node_name(view.nodes, row) for row in rows if (row.get("ManagerStatus") or {}).get("Leader")
+    }
     return next((manager for manager in view.managers if {manager.name} == leaders), None)
 
 
 def node_state(view: ClusterView, manager: Node, node: Node) -> str:
     """Return a node's state according to a manager, or "" if the manager does not answer."""
     rows = _node_rows(view, manager)
-    return next((row["Status"]["State"] for row in rows if _name(row) == node.name), "")
+    return next(
+        (row["Status"]["State"] for row in rows if node_name(view.nodes, row) == node.name), ""
+    )
 
 
 def new_leader(
@@ -108,7 +113,3 @@ def _node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
         return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
     except NoAnswer:  # A manager without a leader answers with an error.
         return []
-
-
-def _name(row: dict[str, Any]) -> str:
-    return str(row["Description"]["Hostname"])

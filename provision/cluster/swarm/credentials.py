@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from provision.access.swarm import answering_manager
+from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
 from provision.errors import MachineError
@@ -96,7 +96,9 @@ def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
             if elapsed >= ROTATION_TIMEOUT:
                 raise
             continue
-        missing = [r["Description"]["Hostname"] for r in rows if not _has_certificate(r, settings)]
+        missing = [
+            node_name(operation.view.nodes, r) for r in rows if not _has_certificate(r, settings)
+        ]
         if len(rows) - len(missing) > reported_count:
             reported_count = len(rows) - len(missing)
             operation.progress(

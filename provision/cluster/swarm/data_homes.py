@@ -44,6 +44,7 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
             hint="run `provision status` to see why, then run the same command again",
         )
     names = {entry.id: entry.name for entry in members(view, manager)}
+    host_names = {node.name: node.host_name or node.name for node in view.nodes}
     homes = {}
     for service in own.services:
         if service.mode != "Replicated" or not service.replicas:
@@ -59,7 +60,7 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
         for line in warnings(service.name, data, places, found, holders):
             operation.progress(clean(f"warning: {line}"))
         if found:
-            homes[service.name] = found
+            homes[service.name] = {host_names[name]: count for name, count in found.items()}
     pins.pin(operation, manager, homes)
 
 
@@ -69,7 +70,7 @@ def last_places(
     """Return how many replicas of a service each host had at a moment.
 
     Parameters:
-        names: the host name of each node's ID.
+        names: the name for each node's ID.
     """
     places: dict[int, str] = {}
     assigned = [task for task in service_tasks if task.get("NodeID") in names]

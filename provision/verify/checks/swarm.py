@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
-from provision.access.swarm import answering_manager, swarm_of
+from provision.access.swarm import answering_manager, name_of_host, node_name, renamed, swarm_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.verify.checks.base import Check, check
@@ -85,21 +85,21 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             unknown = "is unknown to the swarm's managers", _BOOTSTRAP_HINT
             problem, hint = _STATES.get(states[name], unknown)
             yield Finding(name, problem, hint=hint)
-    misnamed = {name: host_name for name, host_name in host_names.items() if name != host_name}
-    for name, host_name in misnamed.items():
-        hint = f"run `hostnamectl set-hostname {name}` on it, restart Docker, then bootstrap again"
-        yield Finding(name, f"has the host name {host_name}", hint=hint)
-    entries = Counter(row["Description"]["Hostname"] for row in rows_by_id.values())
-    for host_name, count in entries.items():
-        if count > 1 and host_name not in misnamed.values():
+    misnamed = set()
+    for node in view.nodes:
+        if node.name in host_names and (finding := renamed(node, host_names[node.name])):
+            misnamed.add(name_of_host(view.nodes, host_names[node.name]))
+            yield finding
+    entries = Counter(node_name(view.nodes, row) for row in rows_by_id.values())
+    for name, count in entries.items():
+        if count > 1 and name not in misnamed:
             hint = f"{_BOOTSTRAP_HINT} to remove entries of lost nodes"
-            yield Finding(host_name, f"has {count} entries in the swarm", hint=hint)
+            yield Finding(name, f"has {count} entries in the swarm", hint=hint)
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
     for node_id in sorted(rows_by_id.keys() - set(node_ids.values())):
-        host_name = rows_by_id[node_id]["Description"]["Hostname"]
-        if host_name not in unidentified:
-            yield Finding(host_name, "is in the swarm, but not in the inventory")
+        if (name := node_name(view.nodes, rows_by_id[node_id])) not in unidentified:
+            yield Finding(name, "is in the swarm, but not in the inventory")
 
 
 @check("swarm.nodes", "every manager sees all nodes ready, all managers reachable, and one leader")
@@ -107,7 +107,7 @@ def nodes(view: ClusterView) -> Iterator[Finding]:
     leader_by_manager: dict[str, str] = {}
 
     def check_node(manager: Node) -> Iterator[Finding]:
-        rows = {row["Description"]["Hostname"]: row for row in _nodes(view, manager)}
+        rows = {node_name(view.nodes, row): row for row in _nodes(view, manager)}
         for node in view.nodes:
             if node.name in rows:
                 yield from _node_findings(node, rows[node.name])
@@ -241,9 +241,9 @@ SERVICES = "services"
 
 
 def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
-    """Return the host names of the nodes that a manager lists as ready. Raises NoAnswer."""
+    """Return the names of the nodes that a manager lists as ready. Raises NoAnswer."""
     rows = _nodes(view, manager)
-    return {row["Description"]["Hostname"] for row in rows if row["Status"]["State"] == "ready"}
+    return {node_name(view.nodes, row) for row in rows if row["Status"]["State"] == "ready"}
 
 
 def _nodes(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
