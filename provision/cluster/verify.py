@@ -39,11 +39,13 @@ def verify(
     started: Callable[[Mapping[str, int], Sequence[NodeStatus]], None] = lambda sizes, nodes: None,
     report: Callable[[CheckResult], None] = lambda result: None,
     tracebacks: bool = False,
+    all_pairs: bool = False,
 ) -> Verdict:
     """Check a cluster. ``provision.verify.run.verify`` describes the other parameters.
 
     Parameters:
         started: called before the checks, with the number of checks per area and the nodes' status.
+        all_pairs: test every pair of nodes, instead of a few peers per node.
 
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
@@ -88,6 +90,7 @@ def verify(
                 view,
                 is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
                 unformed=nodes[0].unformed,
+                all_pairs=all_pairs,
             ),
             areas=[area for area in AREAS if area != "consul" or view.has_consul],
             prepare=lambda: swarm_faults or image_build.result(),

@@ -13,6 +13,7 @@ import secrets
 import time
 from collections.abc import Callable, Iterator
 
+from provision import hostport
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import consul_api as api
@@ -42,7 +43,7 @@ def leader(view: ClusterView) -> Iterator[Finding]:
             f"{node} says {address}" for node, address in sorted(leader_by_node.items())
         )
         yield Finding(CLUSTER, "has several Consul leaders", reason)
-    server_addresses = {f"{server.address}:8300" for server in view.servers}
+    server_addresses = {hostport.join(server.address, 8300) for server in view.servers}
     for node_name, address in sorted(leader_by_node.items()):
         if address not in server_addresses:
             yield Finding(node_name, f"follows the unknown Consul leader {address}")
@@ -95,7 +96,7 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
     )
     servers = configuration.get("Servers") or []
     actual = {server["Node"]: server["Address"] for server in servers if server.get("Voter")}
-    expected = {server.name: f"{server.address}:8300" for server in view.servers}
+    expected = {server.name: hostport.join(server.address, 8300) for server in view.servers}
     for name, address in expected.items():
         if name not in actual:
             yield Finding(name, "is not a voting raft peer of Consul", hint=_BOOTSTRAP_HINT)
