@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
+from functools import cache
 from typing import Any
 
 from provision.access.view import (
@@ -18,7 +19,7 @@ from provision.access.view import (
     HttpRequest,
     HttpResponse,
 )
-from provision.errors import TaskFailed, Unreachable
+from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.transport.session import Request, Session, Sessions
 from provision.transport.target import Become, Target
 
@@ -36,6 +37,13 @@ SLOW_NODE_FACTOR = 5
 
 MAX_GRACE_PERIOD = 60.0
 """The longest grace period in seconds, because a hostile node could delay its login on purpose."""
+
+
+class PasswordRefused(UsageError):
+    """sudo or su needs a password that is missing or wrong.
+
+    Such a node must not count as unreachable, because commands would treat it as lost.
+    """
 
 
 class UnreachableNodes:
@@ -105,11 +113,11 @@ class NodeSessions:
                 self._last_progress = time.monotonic()
                 self._changed.notify()
 
-    def connect(self, sessions: Sessions, target: Target) -> Session:
+    def connect(self, sessions: Sessions, target: Target, become: Become | None = None) -> Session:
         """Return a session to the node, and time the first login. Raises Unreachable."""
         began = time.monotonic()
         timeout = max(target.connect_timeout, self._grace_period)
-        session = sessions.get(replace(target, connect_timeout=timeout), Become())
+        session = sessions.get(replace(target, connect_timeout=timeout), become or Become())
         with self._changed:
             if not self._has_connected:
                 self._has_connected = True
@@ -129,6 +137,9 @@ class AgentNodes:
         unreachable: nodes that are known to be unreachable.
         more_sessions: opens more sessions (see NodeSessions), which the caller closes. With None,
             each request waits for the previous one.
+        become: returns how to become root on a node.
+
+    All methods raise PasswordRefused.
     """
 
     def __init__(
@@ -137,8 +148,11 @@ class AgentNodes:
         sessions: Sessions,
         unreachable: UnreachableNodes | None = None,
         more_sessions: Callable[[], Sessions] | None = None,
+        become: Callable[[str], Become] = lambda node: Become(),
     ) -> None:
         self._targets = targets
+        self._become = cache(become)
+        self._refusals: dict[str, PasswordRefused] = {}
         self._sessions = sessions
         self._unreachable = unreachable or UnreachableNodes()
         self._sessions_by_node = (
@@ -216,24 +230,48 @@ class AgentNodes:
         asked_at, key = time.monotonic(), (node, repr(arguments))
         node_sessions = self._sessions_by_node.get(node)
         with node_sessions.borrowed() if node_sessions else nullcontext(self._sessions) as sessions:
+            if refusal := self._refusals.get(node):  # More attempts could lock the account.
+                raise refusal
             if reason := self._unreachable.reason(node):
                 raise Unreachable(reason, host=node)
             began, result = self._shared_results.get(key, (asked_at, {}))
             if began > asked_at:
                 return result
+            target, become = self._targets[node], self._become(node)
             try:
                 if node_sessions:
-                    session = node_sessions.connect(sessions, self._targets[node])
+                    session = node_sessions.connect(sessions, target, become)
                 else:
-                    session = sessions.get(self._targets[node], Become())
+                    session = sessions.get(target, become)
                 began = time.monotonic()
                 result = session.call(Request(module, arguments, timeout=timeout)).result
             except (Unreachable, TaskFailed) as error:  # TaskFailed: sudo is not allowed
+                if isinstance(error, TaskFailed) and (refusal := _refusal(error, node, become)):
+                    self._refusals[node] = refusal
+                    raise refusal from None
                 self._unreachable.note(node, error.message)
                 raise Unreachable(error.message, host=node) from None
             if shared:
                 self._shared_results[key] = (began, result)
             return result
+
+
+def _refusal(error: TaskFailed, node: str, become: Become) -> PasswordRefused | None:
+    """Return the error for a missing or wrong password, or None if there is another cause."""
+    if error.message.endswith("asks for a password and none was given"):
+        hint = (
+            "add --ask-become-pass (-K) or --become-password-file FILE, or set "
+            "ansible_become_password in the inventory and run `provision up INVENTORY`"
+        )
+    elif error.message.endswith("the password is wrong"):
+        owner = "root" if become.method == "su" else "the user who logs in"
+        hint = (
+            f"give the password of {owner} with --ask-become-pass (-K); if the inventory or -e "
+            "sets ansible_become_password, correct that, because it has priority"
+        )
+    else:
+        return None
+    return PasswordRefused(error.message, host=node, hint=hint)
 
 
 def _reason(message: str) -> str:

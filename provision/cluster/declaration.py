@@ -20,6 +20,16 @@ FIRST_NAMED_INDEX = 101
 """The index of the first machine with a custom name. The address of a machine depends on its index,
 so the lower indexes stay free for new numbered nodes."""
 
+CONNECTION_VARIABLES = (
+    "ansible_become_exe",
+    "ansible_become_flags",
+    "ansible_become_method",
+    "ansible_python_interpreter",
+    "ansible_ssh_timeout",
+    "provision_ssh_client",
+)
+"""The settings of a connection that are neither secret nor options of the static driver."""
+
 
 @dataclass(frozen=True, slots=True)
 class DeclaredNode:
@@ -37,6 +47,11 @@ class DeclaredNode:
         availability: ``active``, ``pause`` or ``drain``; None for the default of its role.
         labels: its labels in the swarm.
         is_numbered: whether it is one of the nodes ``CLUSTER-node-N`` that ``--nodes`` counts.
+        host_name: the host name of an existing server, if it differs from ``name``.
+        connection: values of ``CONNECTION_VARIABLES`` from the server's inventory.
+        inventory: the absolute path of the user's inventory that lists the server.
+        inventory_variables: the names of the settings and passwords that inventories gave the node
+            at the last ``up``. Their values are never stored.
     """
 
     name: str
@@ -52,11 +67,17 @@ class DeclaredNode:
     availability: str | None = None
     labels: Mapping[str, str] = field(default_factory=dict)
     is_numbered: bool = False
+    host_name: str = ""
+    connection: Mapping[str, str] = field(default_factory=dict)
+    inventory: str = ""
+    inventory_variables: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
-        tls_sans: object = self.tls_sans
-        if isinstance(tls_sans, list):  # JSON has no tuples.
-            object.__setattr__(self, "tls_sans", tuple(tls_sans))
+        for name in ("tls_sans", "inventory_variables"):
+            if isinstance(values := getattr(self, name), list):  # JSON has no tuples.
+                object.__setattr__(self, name, tuple(values))
+        if unknown := set(self.connection) - set(CONNECTION_VARIABLES):
+            raise UsageError(f"{self.name} cannot have the connection variable {min(unknown)}")
         if self.role not in ("manager", "worker"):
             raise UsageError(f"{self.name} cannot have the role {self.role!r}")
 
@@ -201,6 +222,7 @@ class Declaration:
             swarm=node.role,
             consul=consul_role if self.has_consul else "",
             availability=node.availability or self._default_availability(node),
+            host_name=node.host_name,
         )
 
     def with_nodes(self, nodes: Iterable[DeclaredNode]) -> Declaration:

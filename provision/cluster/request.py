@@ -279,6 +279,7 @@ def _with_named_nodes(
             tls_sans=new.tls_sans or old.tls_sans,
             availability=old.availability,
             labels=old.labels,
+            host_name=new.host_name or old.host_name,
         )
     if twins := [node.name for node in numbered if node.name in named]:
         raise UsageError(

@@ -19,6 +19,9 @@ from provision.inventory.vault import Vault
 VarsPlugins = Callable[[Path, Host | Group], list[tuple[str, Mapping[str, Any]]]]
 """Takes an inventory or playbook folder and a host or group, and returns layers of variables."""
 
+Layers = list[tuple[str, Mapping[str, Any]]]
+"""Pairs of a label and variables, lowest precedence first."""
+
 
 class Inventory:
     """Hosts and groups with their variables. ``load_inventory`` creates it.
@@ -53,6 +56,7 @@ class Inventory:
         self._additions: list[Callable[[], object]] = []
         self._plugins: VarsPlugins = lambda folder, entity: []
         self._ignored_files: set[str] = set()
+        self._change_layers: Callable[[Host, Layers], Layers] = lambda host, layers: layers
 
     @property
     def warnings(self) -> list[str]:
@@ -197,6 +201,11 @@ class Inventory:
         self._plugins = plugins
         self._variables.clear()
 
+    def change_layers(self, change: Callable[[Host, Layers], Layers]) -> None:
+        """Pass the layers of each host through a function, which can add or remove variables."""
+        self._change_layers = change
+        self._variables.clear()
+
     def layers(self, host: Host) -> list[tuple[str, Mapping[str, Any]]]:
         """Return all variables of a host by their origin, lowest precedence first.
 
@@ -222,7 +231,8 @@ class Inventory:
         for folder in folders:
             layers += self._plugins(folder.folder, host)
             layers += [(str(path), data) for path, data in folder.of_host(host.name)]
-        return [(label, data) for label, data in layers if label not in self._ignored_files]
+        layers = [(label, data) for label, data in layers if label not in self._ignored_files]
+        return self._change_layers(host, layers)
 
     def variables(self, host: Host) -> dict[str, Any]:
         """Return the merged variables of a host. Do not change the result, which is cached.

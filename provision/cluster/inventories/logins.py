@@ -1,0 +1,111 @@
+"""Add passwords and the connection settings of inventories to the connections of a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import replace
+from typing import Any
+
+from provision.cluster.declaration import Declaration, DeclaredNode
+from provision.cluster.inventories import passwords
+from provision.cluster.inventories.names import BECOME_PASSWORDS, LOGIN_PASSWORDS
+from provision.errors import ProvisionError
+from provision.machines.store import ClusterStore
+from provision.transport.target import Become, Target
+
+
+def complete(
+    store: ClusterStore, node: DeclaredNode, target: Target, variables: Mapping[str, Any] = {}
+) -> Target:
+    """Return a node's target with its password, interpreter, timeout and SSH client.
+
+    Parameters:
+        variables: the extra variables of the command.
+
+    Raises:
+        ProvisionError: the password is in an inventory that cannot be read.
+    """
+    if not node.is_server:
+        return target
+    default, stored = passwords.current().for_login, node.connection
+    return replace(
+        target,
+        password=_password(store, node, variables, LOGIN_PASSWORDS, default, "--ask-pass"),
+        python=stored.get("ansible_python_interpreter", target.python),
+        connect_timeout=float(stored.get("ansible_ssh_timeout", target.connect_timeout)),
+        client=stored.get("provision_ssh_client", target.client),
+    )
+
+
+def become(
+    store: ClusterStore, node: DeclaredNode, user: str, variables: Mapping[str, Any] = {}
+) -> Become:
+    """Return how the user who logs in to a node becomes root. See ``complete``."""
+    if not node.is_server or user == "root":
+        return Become()
+    default, stored = passwords.current().for_become, node.connection
+    return Become(
+        method=stored.get("ansible_become_method", "sudo"),
+        password=_password(store, node, variables, BECOME_PASSWORDS, default, "--ask-become-pass"),
+        flags=stored.get("ansible_become_flags"),
+        program=stored.get("ansible_become_exe", ""),
+    )
+
+
+def _password(
+    store: ClusterStore,
+    node: DeclaredNode,
+    variables: Mapping[str, Any],
+    names: Collection[str],
+    default: Callable[[str], str | None],
+    option: str,
+) -> str | None:
+    """Return the password from ``-e``, else from the inventory, else from the options."""
+    extra = {**passwords.current().variables, **variables}
+    is_in_inventory = node.inventory and any(name in names for name in node.inventory_variables)
+    if not is_in_inventory and not any(name in names for name in extra):
+        return default(node.inventory)
+    try:
+        return _from_variables(store, node, extra, names) or default(node.inventory)
+    except ProvisionError as error:
+        if password := default(node.inventory):
+            return password
+        error.message = f"cannot read the password of {node.name}: {error.message}"
+        error.hint = "; ".join(filter(None, [error.hint, f"{option} asks for the password"]))
+        raise
+
+
+def _from_variables(
+    store: ClusterStore, node: DeclaredNode, extra: Mapping[str, Any], names: Collection[str]
+) -> str | None:
+    # Most clusters need none of these slow imports.
+    from provision.cluster.inventories import source
+    from provision.inventory import Host, load_inventory
+
+    inventory = source.of_cluster(store, node.inventory) if node.inventory else load_inventory([])
+    host = inventory.hosts.get(node.name) or Host(node.name)
+    with source.without_excerpts():
+        vault = passwords.current().for_vault(node.inventory)
+        scope = source.scope_of(inventory, host, extra, vault)
+        for name in sorted(names, key=lambda name: (name not in extra, name)):
+            if name in scope and scope[name] not in (None, ""):
+                return str(scope[name])
+    return None
+
+
+def run_options(declaration: Declaration) -> dict[str, Any]:
+    """Return the passwords of the command as arguments of ``RunOptions``."""
+    given, servers = passwords.current(), declaration.servers
+    if not servers:
+        return {}
+    path = first_inventory(declaration)
+    return {
+        "vault": given.for_vault(path),
+        "password": given.for_login(path),
+        "become_password": given.for_become(path),
+    }
+
+
+def first_inventory(declaration: Declaration) -> str:
+    """Return the path of the cluster's first inventory, or "" if it has none."""
+    return next((node.inventory for node in declaration.nodes if node.inventory), "")

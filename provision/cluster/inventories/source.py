@@ -1,0 +1,99 @@
+"""Read an inventory of the user, and render its variables before any facts are known."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
+
+from provision.cluster.inventories import passwords
+from provision.errors import Location, ProvisionError, UsageError
+from provision.inventory import Host, Inventory, load_inventory
+from provision.inventory.vault import Vault
+from provision.machines.store import ClusterStore
+
+if TYPE_CHECKING:
+    from provision.templating import Scope
+
+_loaded: WeakKeyDictionary[ClusterStore, dict[str, Inventory]] = WeakKeyDictionary()
+_loading = threading.Lock()
+
+
+class LostInventory(UsageError):
+    """An inventory of the cluster is not where it was."""
+
+
+def read(path: str) -> Inventory:
+    """Read an inventory with the command's vault passwords. Raises InventoryError."""
+    given = passwords.current()
+    with without_excerpts():
+        return load_inventory([path], vault=given.for_vault(path), **given.inventory_settings(path))
+
+
+def of_cluster(store: ClusterStore, path: str) -> Inventory:
+    """Return an inventory of a cluster. It is read once, because it may be a slow script.
+
+    Raises:
+        LostInventory: it does not exist.
+        InventoryError: it is not valid, or cannot be decrypted.
+    """
+    with _loading:
+        inventories = _loaded.setdefault(store, {})
+        if path not in inventories:
+            if not Path(path).exists():
+                raise LostInventory(
+                    f"the inventory {path} of cluster '{store.name}' does not exist",
+                    hint="put it back, or run `provision up INVENTORY` with its new path",
+                )
+            inventories[path] = read(path)
+        return inventories[path]
+
+
+@contextmanager
+def without_excerpts() -> Iterator[None]:
+    """Keep errors from quoting lines of an inventory, which may contain passwords."""
+    try:
+        yield
+    except ProvisionError as error:
+        error.at = error.at and Location(str(error.at))
+        raise
+
+
+def scope_of(
+    inventory: Inventory,
+    host: Host,
+    extra: Mapping[str, Any],
+    vault: Vault | None,
+    facts: Callable[[str], Mapping[str, Any]] = lambda name: {},
+) -> Scope:
+    """Return the variables of a host, each rendered on first use.
+
+    Parameters:
+        extra: variables with the highest precedence.
+        facts: returns what else is known about a host, such as its address.
+    """
+    # Commands that only read do not need Jinja, which is slow to import.
+    from provision.runner.variables.magic import HostVars, inventory_paths
+    from provision.templating import Templar
+
+    templar = Templar(vault=vault)
+
+    def scope(host: Host) -> Scope:
+        magic = {
+            "inventory_hostname": str(host.name),
+            "inventory_hostname_short": host.name.partition(".")[0],
+            "group_names": inventory.group_names(host),
+            "groups": inventory.groups_map(),
+            "hostvars": hostvars,
+            **inventory_paths(host),
+        }
+        variables = {**inventory.variables(host), **facts(host.name), **extra, **magic}
+        return templar.scope(variables, search=[Path()])
+
+    hostvars = HostVars(
+        lambda: inventory.hosts, lambda name: scope(inventory.hosts.get(name) or Host(name))
+    )
+    return scope(host)
