@@ -22,7 +22,7 @@ ENVIRONMENT = {
 
 LISTS = "/var/lib/apt/lists"
 _UPDATE_STAMP_FILE = "/var/lib/apt/periodic/update-success-stamp"
-_LOCKS = (
+LOCKS = (
     "/var/lib/dpkg/lock-frontend",
     "/var/lib/dpkg/lock",
     LISTS + "/lock",
@@ -135,7 +135,7 @@ def _hint(text: str) -> str:
     if re.search(r"404 +Not Found|Failed to fetch", text):
         return "the package lists may be out of date: set update_cache=true; or the mirror is down"
     if re.search(_LOCK_ERROR, text):
-        holder = lock_holder(_LOCKS) or "another apt or dpkg is running"
+        holder = lock_holder(LOCKS) or "another apt or dpkg is running"
         return f"{holder}; set lock_timeout to wait longer"
     return ""
 

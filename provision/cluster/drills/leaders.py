@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from provision import hostport
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.drills.drill import DrillRun
@@ -23,7 +24,7 @@ def consul_leader(view: ClusterView, source: Node) -> Node | None:
         address = consul_api.json(view, source, "/v1/status/leader", action="ask for the leader")
     except NoAnswer:
         return None
-    return next((server for server in view.servers if f"{server.address}:8300" == address), None)
+    return next((s for s in view.servers if hostport.join(s.address, 8300) == address), None)
 
 
 def first_servers_leader(view: ClusterView) -> Node | None:

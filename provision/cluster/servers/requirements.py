@@ -7,8 +7,12 @@ import shlex
 import subprocess
 from collections.abc import Callable, Iterable, Sequence
 
+from provision.access.swarm import renamed
 from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.declaration import DeclaredNode
+from provision.cluster.inventories.passwords import has_become_password
+from provision.cluster.survey import host_names
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.terminal import clean
@@ -16,45 +20,86 @@ from provision.terminal import clean
 Run = Callable[[str], subprocess.CompletedProcess[str]]
 """Run a command on a server. Raises MachineError only if ssh cannot log in."""
 
-_HOST_NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?")
-_NO_PYTHON, _NO_ROOT = "no python3", "no root"
-_DESCRIBE_SCRIPT = f"""cat /proc/sys/kernel/hostname
-command -v python3 >/dev/null || echo {_NO_PYTHON}
-[ "$(id -u)" = 0 ] || sudo -n true 2>/dev/null || echo {_NO_ROOT}"""
+# The login shell may be csh or fish, so the script is one line without single quotes, backslashes
+# and exclamation marks. Its markers set the answers apart from the output of login scripts.
+_DESCRIBE_SCRIPT = (
+    'echo "<provision-host>$(cat /proc/sys/kernel/hostname)</provision-host>"; '
+    'echo "<provision-python>$(command -v python3 || command -v /usr/bin/python3)'
+    '</provision-python>"; '
+    '[ "$(id -u)" = 0 ] || error=$(LC_ALL=C sudo -n true 2>&1) || '
+    'echo "<provision-sudo>$error</provision-sudo>"'
+)
+_ANSWER = re.compile(r"<provision-(\w+)>(.*?)</provision-\1>", re.DOTALL)
+# cloud-init puts this text into root's authorized_keys.
+_OTHER_USER = re.compile(r"""[Pp]lease log ?in as the user \\?["']?(\w[\w.-]{0,31})""")
 
 
 def describe(run: Run, host: str, user: str) -> str:
-    """Return the host name of a server. Raises MachineError if it cannot become a node."""
-    name, *lines = run(f"sh -c {shlex.quote(_DESCRIBE_SCRIPT)}").stdout.split("\n")
-    if not _HOST_NAME.fullmatch(name):
-        raise MachineError(
-            f"the host name {clean(name[:80])!r} is not valid for a node",
-            host=host,
-            hint="run `hostnamectl set-hostname NAME` on the server, with lower-case letters, "
-            "digits and hyphens",
-        )
-    if _NO_ROOT in lines:
-        raise MachineError(
-            f"{user} cannot use sudo without a password",
-            host=host,
-            hint="log in as root, or run this as root on the server: "
-            f"`echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/provision`",
-        )
-    if _NO_PYTHON in lines:
+    """Return the host name of a server. Raises MachineError if it cannot become a node.
+
+    Parameters:
+        host: the server as the user has named it, without the user.
+    """
+    process = run(f"sh -c {shlex.quote(_DESCRIBE_SCRIPT)}")
+    answers = dict(_ANSWER.findall(process.stdout))
+    if not {"host", "python"} <= answers.keys():
+        raise _no_commands(process, host, user)
+    if problem := host_names.problem_of(answers["host"]):
+        raise MachineError(f"the server {problem}", host=host, hint=host_names.RENAME_HINT)
+    if "sudo" in answers:
+        _require_sudo(answers["sudo"], host, user)
+    if not answers["python"]:
         raise MachineError(
             "the server has no Python",
             host=host,
             hint="run `apt-get install python3` as root on the server",
         )
-    return name
+    return answers["host"]
 
 
-def duplicate_error(host_names: Iterable[str]) -> UsageError:
-    """Return the error for different servers with the same host name."""
+def _no_commands(process: subprocess.CompletedProcess[str], host: str, user: str) -> MachineError:
+    """Return the error for a login that succeeds, but does not run the command."""
+    output = " ".join(f"{process.stdout} {process.stderr}".split())
+    if match := _OTHER_USER.search(output):
+        output, hint = output[match.start() :], f"list the server as {match[1]}@{host}"
+    else:
+        hint = (
+            f"make `ssh {user}@{host} true` work; check the user's shell and password expiry, "
+            "login scripts that start another program, and `command=` in authorized_keys"
+        )
+    result = f"prints: {clean(output[-300:])}" if output else "prints nothing"
+    return MachineError(
+        f"the login as {user} runs no commands; it exits with {process.returncode} and {result}",
+        host=host,
+        hint=hint,
+    )
+
+
+def _require_sudo(error: str, host: str, user: str) -> None:
+    """Raise MachineError unless a password or a terminal resolves an error of sudo."""
+    if "must have a tty" in error:
+        return
+    if re.search(r"sudo: (command )?not found", error):
+        raise MachineError(
+            f"{user} is not root, and the server has no sudo",
+            host=host,
+            hint="log in as root, or run `apt-get install sudo` as root on the server",
+        )
+    if not has_become_password():
+        raise MachineError(
+            f"{user} cannot use sudo without a password",
+            host=host,
+            hint="add --ask-become-pass, log in as root, or run this as root on the server: "
+            f"`echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/provision`",
+        )
+
+
+def duplicate_error(duplicates: Iterable[str]) -> UsageError:
+    """Return the error for servers with the same name, which is usually their host name."""
     return UsageError(
-        f"several servers have the host name {', '.join(sorted(host_names))}",
-        hint="run `hostnamectl set-hostname NAME` on one of them, because Swarm and Consul "
-        "identify nodes by host name",
+        f"several servers have the host name {', '.join(sorted(duplicates))}",
+        hint="list each server once; if they are different servers, run `hostnamectl set-hostname "
+        "NAME` on all but one, because Swarm tells nodes apart by host name",
     )
 
 
@@ -66,42 +111,39 @@ def names(cluster: Cluster) -> list[str]:
 def unknown(cluster: Cluster, survey: Survey) -> dict[str, ProvisionError]:
     """Return an error for each server that could not be surveyed."""
     return {
-        name: MachineError(
+        node.name: MachineError(
             f"cannot find out what the server holds: {reason}; nothing was changed on it",
-            host=name,
-            hint="check that the user can log in with a key, use sudo without a password and run "
-            "python3 there, then run the same command again",
+            host=node.name,
+            hint=_login_hint(node, reason),
         )
-        for name, reason in survey.silent.items()
-        if name in names(cluster)
+        for node in cluster.declaration.servers
+        if (reason := survey.silent.get(node.name)) is not None
     }
 
 
-def require_host_names(cluster: Cluster, survey: Survey) -> None:
-    """Raise MachineError if a server's host name is not its name in the cluster.
+def _login_hint(server: DeclaredNode, reason: str) -> str:
+    if match := _OTHER_USER.search(reason):
+        return (
+            f"set ansible_user={match[1]} for it in the inventory, or list it as "
+            f"{match[1]}@{server.options.get('address', server.name)}"
+        )
+    return (
+        "check that the user can log in, use sudo and run python3 there, then run the same "
+        "command again; add --ask-become-pass if sudo needs a password"
+    )
 
-    Swarm and Consul identify nodes by host name.
-    """
-    nodes = [node for name, node in survey.nodes.items() if name in names(cluster)]
-    if findings := [f for node in nodes for f in _compare_names(node.name, node.host_name)]:
-        raise MachineError("; ".join(map(str, findings)))
+
+def require_host_names(cluster: Cluster, survey: Survey) -> None:
+    """Raise UsageError if Swarm or Consul cannot use the names of servers, or tell them apart."""
+    host_names.refuse(cluster, survey)
 
 
 def check_host_names(view: ClusterView, names: Sequence[str]) -> list[Finding]:
-    """Ask servers for their host names, and return a finding for each one that differs."""
+    """Ask servers for their host names, and return a finding for each one that has changed."""
 
     def compare(node: Node) -> Iterable[Finding]:
         path = "/proc/sys/kernel/hostname"
         host_name = view.output(node, "cat", path, action="read its host name").strip()
-        return _compare_names(node.name, host_name)
+        return filter(None, [renamed(node, host_name)])
 
     return view.for_each([node for node in view.nodes if node.name in names], compare)
-
-
-def _compare_names(name: str, host_name: str) -> Iterable[Finding]:
-    if host_name != name:
-        hint = (
-            f"rename it to {host_name} in the inventory, or run `hostnamectl set-hostname {name}` "
-            "on it"
-        )
-        yield Finding(name, f"has the host name {host_name}", hint=hint)

@@ -23,7 +23,7 @@ from provision.cluster.project_links import linked
 from provision.cluster.request import default_managers
 from provision.cluster.sharing import consul_secrets
 from provision.cluster.sharing.consul_secrets import Agent
-from provision.cluster.survey import owner
+from provision.cluster.survey import host_names, owner
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
@@ -86,6 +86,7 @@ def reclaim(
                 )
             raise
         marks = _own_marks(cluster, survey)
+        host_names.adapt(cluster, survey)
         view = cluster.view(sessions)
         with_consul = [node for node in view.nodes if survey.nodes[node.name].owner.get("consul")]
         agents = consul_secrets.read_agents(dataclasses.replace(view, nodes=with_consul))
@@ -266,8 +267,9 @@ def _members(
         raise UsageError(
             f"cluster '{cluster.name}' also has the nodes {clean(', '.join(missing))}; nothing was "
             "changed",
-            hint="name all its servers as user@address; if this workspace has an outdated state of "
-            "the cluster, set PROVISION_DIR to an empty folder",
+            hint="name all its servers as user@address, or as NAME=user@address if NAME is not "
+            "the host name; if this workspace has an outdated state of the cluster, set "
+            "PROVISION_DIR to an empty folder",
         )
     for name in sorted({member.name for member in swarm} - survey.nodes.keys()):
         progress(clean(name), "warning: this node is down, and is left out of the cluster")

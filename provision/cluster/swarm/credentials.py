@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from provision import hostport
 from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
@@ -36,7 +37,9 @@ def read_tokens(operation: SwarmOperation) -> JoinTokens:
     """Return the current tokens. Raises NoAnswer if no manager answers."""
     manager = answering_manager(operation.view)
     facts = operation.module(manager, "docker_swarm_info", {})["swarm_facts"]["JoinTokens"]
-    return JoinTokens(f"{manager.address}:2377", {role: facts[role.capitalize()] for role in ROLES})
+    return JoinTokens(
+        hostport.join(manager.address, 2377), {role: facts[role.capitalize()] for role in ROLES}
+    )
 
 
 def rotate_tokens(operation: SwarmOperation, roles: Collection[str] = ROLES) -> None:

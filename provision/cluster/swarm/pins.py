@@ -127,8 +127,8 @@ def _with(spec: Mapping[str, Any], labels: object, placement: Mapping[str, Any])
 
 def _hosts(operation: Operation, manager: Node) -> set[str]:
     """Return the host names of the nodes that are in the swarm, or will join it."""
-    entries = members(operation.view, manager)
-    return {*operation.cluster.declaration.names, *(entry.name for entry in entries)}
+    declared = {node.host_name or node.name for node in operation.cluster.declaration.nodes}
+    return declared | {entry.host_name for entry in members(operation.view, manager)}
 
 
 def _record(spec: Mapping[str, Any]) -> dict[str, Any]:
@@ -163,9 +163,9 @@ def _update(
 
 
 def _running(operation: Operation, manager: Node, service: str) -> Counter[str]:
-    """Return how many tasks of a service run on each node that is ready."""
+    """Return how many tasks of a service run on each host that is ready."""
     view = operation.view
-    names = {entry.id: entry.name for entry in members(view, manager) if entry.state == "ready"}
+    names = {row.id: row.host_name for row in members(view, manager) if row.state == "ready"}
     return Counter(
         names[task["NodeID"]]
         for task in tasks(view, manager, service=service)

@@ -283,7 +283,7 @@ def _refuse_downtime(node: Node, plan: Sequence[Fate], survey: Survey) -> None:
     """Refuse to stop tasks for which the other active nodes have no room."""
     available = survey.manager.available if survey.manager else frozenset()
     stuck = [str(Slot.of(fate.task)) for fate in plan if not fate.has_room]
-    if stuck and available - {survey.nodes[node.name].host_name}:
+    if stuck and available - {node.name}:
         raise MachineError(
             f"no other node can run these tasks: {', '.join(stuck)}",
             host=node.name,

@@ -5,8 +5,12 @@ from __future__ import annotations
 import time
 from typing import Any
 
+import pytest
+
+from provision.access.swarm import renamed
 from provision.access.view import ClusterView
-from provision.verify.suite.support import fail_if, node_of
+from provision.terminal import clean
+from provision.verify.suite.support import fail_if, fail_with, node_of
 
 MAX_CLOCK_SKEW = 5.0
 """Allowed clock skew in seconds.
@@ -17,31 +21,44 @@ A larger skew indicates a broken clock, even if Raft and TLS tolerate it.
 MIN_FREE_MIB = 256
 """Minimum free disk space in MiB for images, logs and Raft."""
 
+CLUSTER_UNITS = (
+    *("certificate-expiry.", "consul.", "containerd.", "dnsmasq.", "docker.", "metrics-gate."),
+    *("prometheus.", "prometheus-node-exporter.", "provision-", "register-services."),
+)
+"""The beginnings of the names of the systemd units that provision sets up."""
+
 
 def test_ssh_reaches_the_right_machine(host: Any, cluster: ClusterView) -> None:
-    """Check that the machine has the same host name as in the inventory."""
-    node = node_of(host, cluster)
-    hostname = host.check_output("cat /proc/sys/kernel/hostname")
-    hint = f"run `hostnamectl set-hostname {node.name}` on the node"
-    fail_if(hostname != node.name, host, f"has the host name {hostname}", hint=hint)
+    """Check that the machine has the host name that the cluster has recorded."""
+    finding = renamed(node_of(host, cluster), host.check_output("cat /proc/sys/kernel/hostname"))
+    fail_with([finding] if finding else [])
 
 
 def test_systemd_is_up(host: Any) -> None:
+    """Check systemd and the cluster's units. A server's other units are its owner's concern."""
     state = host.run("systemctl is-system-running").stdout.strip()
-    if state != "running":
-        failed_lines = host.run("systemctl --failed --no-legend --plain").stdout.splitlines()
-        units = " ".join(line.split()[0] for line in failed_lines if line.strip())
-        hint = f"read `systemctl status {units}` on the node" if units else ""
-        problem = f"has failed systemd units: {units}" if units else f"has systemd in state {state}"
-        fail_if(True, host, problem, hint=hint)
+    if state == "running":
+        return
+    fail_if(state not in ("degraded", "starting"), host, f"has systemd in state {state}")
+    failed_lines = host.run("systemctl --failed --no-legend --plain").stdout.splitlines()
+    failed = [line.split()[0] for line in failed_lines if line.strip()]
+    units = " ".join(unit for unit in failed if unit.startswith(CLUSTER_UNITS))
+    hint = f"read `systemctl status {units}` on the node"
+    fail_if(bool(units), host, f"has failed systemd units: {units}", hint=hint)
+    if failed:
+        pytest.skip(clean(f"units that the cluster does not use have failed: {' '.join(failed)}"))
 
 
 def test_has_the_cluster_address(host: Any, cluster: ClusterView) -> None:
     node = node_of(host, cluster)
-    ip_output = host.check_output("ip -o -4 address show")
+    ip_output = host.check_output("ip -o address show")
     addresses = [words[3].partition("/")[0] for words in map(str.split, ip_output.splitlines())]
+    if node.address in addresses:
+        return
+    if cluster.variables(node.name).get("cluster_listen_address") in addresses:
+        return  # The node is behind NAT.
     problem = f"does not have the cluster address {node.address}"
-    fail_if(node.address not in addresses, host, problem, f"it has {', '.join(addresses)}")
+    fail_if(True, host, problem, f"it has {', '.join(addresses)}")
 
 
 def test_clock_agrees_with_this_machine(host: Any) -> None:

@@ -18,6 +18,25 @@
   delegate_to: "{{ consul_leader_host }}"
   no_log: true
 
+# Only a token leads to its policy, so the policy goes first.
+- name: Delete the policies of removed agents
+  ansible.builtin.uri:
+    url: "http://127.0.0.1:8500/v1/acl/policy/{{ item.ID }}"
+    method: DELETE
+    headers: "{{ consul_headers }}"
+  loop: >-
+    {{ consul_token_list.json | selectattr('Description', 'match', 'provision: agent ') | map(attribute='Policies', default=[])
+       | select | flatten | selectattr('Name', 'match', 'provision-agent-') | unique | list }}
+  loop_control:
+    label: "{{ item.Name }}"
+  changed_when: true
+  run_once: true
+  delegate_to: "{{ consul_leader_host }}"
+  no_log: true
+  when:
+    - consul_nodes | difference(ansible_play_hosts) | length == 0
+    - item.Name[-16:] not in consul_nodes | map('hash', 'sha256') | map('regex_search', '^.{16}')
+
 - name: Delete unused tokens
   ansible.builtin.uri:
     url: "http://127.0.0.1:8500/v1/acl/token/{{ item.AccessorID }}"

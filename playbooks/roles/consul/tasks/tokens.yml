@@ -15,6 +15,10 @@
   run_once: true
   delegate_to: "{{ consul_leader_host }}"
   no_log: true
+  vars:
+    # Consul refuses node identities for other names, such as WEB1 or web.example.org. These get an equal policy.
+    consul_identity_pattern: '[a-z0-9]([a-z0-9_-]*[a-z0-9])?$'
+    consul_agent_policy: "provision-agent-{{ (item | hash('sha256'))[:16] }}"
   block:
     - name: Wait until the leader accepts the management token
       ansible.builtin.uri:
@@ -85,6 +89,22 @@
       when: consul_old_policy.Description | default('') != consul_policy_description
       changed_when: true
 
+    - name: Create the missing policies of agents
+      ansible.builtin.uri:
+        url: http://127.0.0.1:8500/v1/acl/policy
+        method: PUT
+        headers: {X-Consul-Token: "{{ consul_authority_token }}"}
+        body_format: json
+        body:
+          Name: "{{ consul_agent_policy }}"
+          Description: "provision: agent {{ item }}"
+          Rules: |
+            node {{ item | to_json }} { policy = "write" }
+            service_prefix "" { policy = "read" }
+      loop: "{{ consul_nodes | reject('match', consul_identity_pattern) | list }}"
+      when: consul_agent_policy not in consul_policy_list.json | map(attribute='Name')
+      changed_when: true
+
     - name: Create the missing tokens of policies
       ansible.builtin.uri:
         url: http://127.0.0.1:8500/v1/acl/token
@@ -112,8 +132,8 @@
         body:
           Description: "{{ consul_token_description }}"
           SecretID: "{{ (consul_acl_seed ~ ' agent ' ~ item) | hash('sha256') | to_uuid }}"
-          NodeIdentities:
-            - {NodeName: "{{ item }}", Datacenter: "{{ consul_datacenter }}"}
+          NodeIdentities: "{{ [{'NodeName': item, 'Datacenter': consul_datacenter}] if item is match(consul_identity_pattern) else [] }}"
+          Policies: "{{ [] if item is match(consul_identity_pattern) else [{'Name': consul_agent_policy}] }}"
       loop: "{{ consul_nodes }}"
       vars:
         consul_token_description: "provision: agent {{ item }} ({{ consul_seed_id }})"

@@ -177,7 +177,7 @@ def _restart():
     run("systemctl", "daemon-reload")
     # The socket unit holds the TLS port, and opens new ports only when it starts.
     run("systemctl", "stop", *units)
-    run("systemctl", "reset-failed", *units)
+    run("systemctl", "reset-failed", *units, "containerd.service")
     has_started, output = run("systemctl", "start", *units)
     if has_started:
         return None

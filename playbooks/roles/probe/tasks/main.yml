@@ -27,11 +27,15 @@
       ansible.builtin.shell:
         cmd: |
           set -eu
+          umask 022
           root=$(mktemp -d)
           trap 'rm -rf "$root" "$root.tar"' EXIT
           mkdir -p "$root/bin" "$root/tmp" "$root/etc"
           cp /bin/busybox "$root/bin/busybox"
-          chroot "$root" /bin/busybox --install -s /bin
+          # Nothing runs in the temporary folder, which may be mounted with noexec.
+          for applet in $(/bin/busybox --list); do
+            [ "$applet" = busybox ] || ln -s /bin/busybox "$root/bin/$applet"
+          done
           tar -C "$root" -cf "$root.tar" .
           # The containerd image store keeps an image that it could not unpack.
           docker import --change 'CMD ["sh"]' "$root.tar" {{ probe_image }} ||

@@ -23,6 +23,16 @@
   register: registry_configs
   run_once: true
 
+# The swarm knows the node by its host name, which may differ from its name in the inventory.
+- name: Read the host name of the registry's node
+  ansible.builtin.command: cat /proc/sys/kernel/hostname
+  register: registry_host_name
+  changed_when: false
+  check_mode: false
+  run_once: true
+  delegate_to: "{{ registry_node }}"
+  when: registry_node in groups['all']
+
 - name: Run the registry
   community.docker.docker_swarm_service:
     name: "{{ registry_service }}"
@@ -42,7 +52,7 @@
       - {config_name: "{{ registry_configs.results[1].config_name }}", filename: /etc/registry/authority.pem}
       - {config_name: "{{ registry_configs.results[2].config_name }}", filename: /etc/docker/registry/config.yml}
     placement:
-      constraints: ["node.hostname == {{ registry_node }}"]
+      constraints: ["node.hostname == {{ registry_host_name.stdout | default(registry_node) }}"]
     restart_config: {condition: any, delay: 5s}
   run_once: true
   when: not ansible_check_mode or registry_key.secret_name | default('', true) | length > 0

@@ -7,6 +7,14 @@
   run_once: true
   delegate_to: "{{ swarm_manager }}"
 
+# The swarm knows its members by their host names, and a Docker with damaged data cannot tell its own.
+- name: Read the host name
+  ansible.builtin.command: cat /proc/sys/kernel/hostname
+  register: swarm_host_name
+  changed_when: false
+  check_mode: false
+  when: swarm_status.damaged
+
 - name: Leave the swarm to join it again
   ansible.builtin.command: docker swarm leave --force
   changed_when: true
@@ -17,7 +25,7 @@
 - name: Set damaged data aside
   when:
     - swarm_status.damaged
-    - inventory_hostname in swarm_member_names
+    - swarm_host_name.stdout | default(none) in swarm_member_names
   block:
     - name: Stop Docker
       ansible.builtin.service:

@@ -54,6 +54,7 @@ def prepare(files: dict[str, str], data_dir: str, check: bool) -> dict:
             return {"problem": problem}
     if not check:
         _remember()
+        agent.run("systemctl", "reset-failed", UNIT.name)  # It may have hit its start limit.
     return {"started": bool(_start_time()), "outdated": is_outdated}
 
 
