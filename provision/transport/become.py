@@ -16,6 +16,16 @@ METHODS = ("sudo", "su")
 WRONG_PASSWORD = r"Sorry, try again|Authentication failure|Authentication failed, try again"  # nosec B105
 """A pattern for what sudo, su and sudo-rs print after a wrong password."""
 
+NO_TERMINAL = "sudo on the node requires a terminal"
+
+# Opening a terminal makes it the controlling terminal of the new session. As for the agent's
+# command, the login shell may be csh, so there are no single quotes.
+_WITH_TERMINAL = (
+    "import os,subprocess,sys;master,terminal=os.openpty();name=os.ttyname(terminal);"
+    "sys.exit(subprocess.call(sys.argv[1:],start_new_session=True,"
+    "preexec_fn=lambda:os.open(name,os.O_RDWR)))"
+)
+
 _REFUSALS = (
     (
         r"sudo: (?:command )?not found|sudo: No such file|No such file.*sudo",
@@ -34,7 +44,7 @@ _REFUSALS = (
     ),
     (
         r"must have a tty",
-        "sudo on the node requires a terminal",
+        NO_TERMINAL,
         "remove 'requiretty' from /etc/sudoers on the node",
     ),
     (
@@ -102,6 +112,11 @@ def elevate(become: Become, argv: Sequence[str]) -> Elevated:
         f"become_method '{become.method}' is not supported",
         hint=f"supported: {', '.join(METHODS)}",
     )
+
+
+def with_terminal(python: str, argv: Sequence[str]) -> list[str]:
+    """Give a command a terminal, for sudo's ``requiretty``. Its input and output stay pipes."""
+    return [python, "-I", "-S", "-c", _WITH_TERMINAL, *argv]
 
 
 def _flags(become: Become) -> list[str]:

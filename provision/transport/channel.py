@@ -71,8 +71,12 @@ class Connection(Protocol):
         """Start a program. Raises Unreachable."""
         ...
 
-    def runner(self) -> object:
-        """Return an object with Invoke's ``run``, for shell commands without the agent."""
-        ...
-
     def close(self) -> None: ...
+
+
+class InvokeConnection(Connection, Protocol):
+    """A connection on which Invoke or Fabric can run shell commands without the agent."""
+
+    def runner(self) -> object:
+        """Return an object with Invoke's ``run``."""
+        ...

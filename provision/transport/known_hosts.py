@@ -16,10 +16,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from provision.errors import Unreachable
-from provision.transport.route import Hop
 
 if TYPE_CHECKING:
     from paramiko import PKey
+
+    from provision.transport.route import Hop
 
 
 class KnownKey(NamedTuple):
@@ -111,7 +112,7 @@ _RSA_ALGORITHMS = ("rsa-sha2-512", "rsa-sha2-256")
 
 
 def pinned_keys(hop: Hop) -> list[KnownKey]:
-    return known_keys(hop.known_hosts, hop.name, hop.port) if hop.check_key else []
+    return known_keys(hop.known_hosts, hop.name, hop.known_port) if hop.check_key else []
 
 
 def preferred_types(keys: Sequence[KnownKey], available: Sequence[str]) -> list[str]:
@@ -125,30 +126,47 @@ def preferred_types(keys: Sequence[KnownKey], available: Sequence[str]) -> list[
 
 def check_host_key(hop: Hop, shown: PKey, host: str) -> None:
     """Raise Unreachable if the key is unknown, is revoked, or differs from the pinned one."""
-    if not hop.check_key:
-        return
-    keys, blob, kind = pinned_keys(hop), shown.asbytes(), shown.get_name()
-    if any(key.blob == blob and key.revoked for key in keys):
-        raise Unreachable(
-            f"{hop.where}: the host key {fingerprint(blob)} has been revoked", host=host
+    if hop.check_key:
+        check_key(
+            shown.get_name(),
+            shown.asbytes(),
+            name=hop.name,
+            port=hop.known_port,
+            files=hop.known_hosts,
+            where=hop.where,
+            host=host,
         )
+
+
+def check_key(
+    kind: str, blob: bytes, *, name: str, port: int, files: Sequence[Path], where: str, host: str
+) -> None:
+    """Check the key that a server shows. Raises Unreachable.
+
+    Parameters:
+        name, port: the server in known_hosts.
+        where, host: the server and its name in the inventory, for messages.
+    """
+    keys = known_keys(files, name, port)
+    if any(key.blob == blob and key.revoked for key in keys):
+        raise Unreachable(f"{where}: the host key {fingerprint(blob)} has been revoked", host=host)
     valid_keys = [key for key in keys if not key.revoked]
     if any(key.blob == blob for key in valid_keys):
         return
-    name, file = lookup_name(hop.name, hop.port), hop.known_hosts[0]
+    name, file = lookup_name(name, port), files[0]
     line = f"{name} {kind} {base64.b64encode(blob).decode()}"
     pin = f"echo {shlex.quote(line)} >> {shlex.quote(str(file))}"
     look = "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"
     if not valid_keys:
         raise Unreachable(
-            f"{hop.where}: the host key is not known: {kind} {fingerprint(blob)} is not in {file}",
+            f"{where}: the host key is not known: {kind} {fingerprint(blob)} is not in {file}",
             host=host,
             hint=f"compare the fingerprint with the host's own ({look} there); if they agree, add "
             f"it with:\n  {pin}",
         )
     old = valid_keys[0]
     raise Unreachable(
-        f"{hop.where}: THE HOST KEY HAS CHANGED. {old.file}:{old.line} pins {old.kind} "
+        f"{where}: THE HOST KEY HAS CHANGED. {old.file}:{old.line} pins {old.kind} "
         f"{fingerprint(old.blob)}; the host now shows {kind} {fingerprint(blob)}. Either the "
         "machine was reinstalled or replaced, or somebody is intercepting the connection. "
         "No password or other data was sent",

@@ -7,13 +7,16 @@ import threading
 import time
 from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future
+from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, Protocol, Self, TypeVar
 
-from provision.errors import Unreachable, UsageError
+from provision.errors import TaskFailed, Unreachable, UsageError
+from provision.transport import openssh
 from provision.transport.agent_session import AgentSession
-from provision.transport.become import elevate
+from provision.transport.become import NO_TERMINAL, elevate, with_terminal
 from provision.transport.channel import Connection
 from provision.transport.local import LocalConnection
+from provision.transport.multiplexing import KeyFileIsOpen, OpenSshConnection
 from provision.transport.payload import payload
 from provision.transport.raw import run_raw
 from provision.transport.startup import StartUp
@@ -112,6 +115,7 @@ class SessionPool:
 
     def __init__(self, connect: Callable[[Target], Connection] | None = None) -> None:
         self._connect = connect
+        self._reached: set[Target] = set()
         self._gate = _Gate()
         self._gate.decide(refused=False)
         self._connections: Shelf[Connection] = Shelf()
@@ -193,10 +197,15 @@ class SessionPool:
         self.close()
 
     def _connection(self, target: Target) -> Connection:
-        return self._connections.get(target, lambda: (self._connect or _connect)(target))
+        return self._connections.get(target, lambda: (self._connect or self._log_in)(target))
+
+    def _log_in(self, target: Target) -> Connection:
+        connection = _connect(target, is_repeated=target in self._reached)
+        self._reached.add(target)
+        return connection
 
 
-def _connect(target: Target) -> Connection:
+def _connect(target: Target, *, is_repeated: bool = False) -> Connection:
     if target.connection == "local":
         return LocalConnection(target)
     if target.connection != "ssh":
@@ -205,23 +214,42 @@ def _connect(target: Target) -> Connection:
             hint="use ssh or local",
             host=target.name,
         )
+    if openssh.is_used(target):
+        try:
+            return OpenSshConnection(target, is_repeated=is_repeated)
+        except KeyFileIsOpen as error:
+            if target.client != "auto":
+                raise
+            # Inventories may name keys from a Git checkout, which Paramiko accepts.
+            with contextlib.suppress(Unreachable):
+                return _connect(replace(target, client="paramiko"))
+            raise error from None
     from provision.transport.ssh import SshConnection
 
     return SshConnection(target)
 
 
 def _open_session(
-    connection: Connection, target: Target, become: Become | None, may_install: Callable[[], None]
+    connection: Connection,
+    target: Target,
+    become: Become | None,
+    may_install: Callable[[], None],
+    *,
+    terminal: bool = False,
 ) -> AgentSession:
     argv, prompt = payload().command(target.python), None
     if become is not None:
         elevated = elevate(become, argv)
         argv, prompt = elevated.argv, elevated.prompt
+    if terminal:
+        argv = with_terminal(target.python, argv)
     channel = connection.start(argv)
     try:
         facts, inbox = StartUp(channel, target, connection.where, may_install, become, prompt).run()
-    except BaseException:
+    except BaseException as error:
         channel.close()
+        if not terminal and isinstance(error, TaskFailed) and NO_TERMINAL in error.message:
+            return _open_session(connection, target, become, may_install, terminal=True)
         raise
     return AgentSession(target, channel, facts, inbox, connection.where, connection.close)
 

@@ -1,26 +1,27 @@
-"""Find the SSH servers on the way to a target, with the settings of ssh_config."""
+"""Find the SSH servers on the way to a target, and the settings that Paramiko needs for them.
+
+The system's ssh reads the user's configuration (``ssh -G``). Only a machine without it falls back
+on Paramiko's own reader, which knows neither Include nor most forms of Match.
+"""
 
 from __future__ import annotations
 
 import dataclasses
 import getpass
+import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
+from provision import hostport
 from provision.errors import Location, UsageError
-from provision.transport import lazy_invoke
-from provision.transport.target import FORWARD_AGENT, Target, check_names, split_jump
-
-HostOptions = Callable[[str], Mapping[str, Any]]
-"""Returns the ssh_config options of a host."""
+from provision.transport import lazy_invoke, openssh
+from provision.transport.openssh import Settings
+from provision.transport.target import FORWARD_AGENT, Target, check_names
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 MAX_HOPS = 8
-_SECTION = re.compile(r"\s*(host|match)[\s=]", re.IGNORECASE)
-_INCLUDE = re.compile(r"^\s*include[\s=]+(.+)$", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +38,8 @@ class Hop:
         forward_agent: let the server use ssh-agent. Only options of this run can enable this,
             because a configuration file for other programs must not expose keys to nodes.
         proxy_command: a command that connects to the server, instead of TCP.
+        proxy: names the proxy in a way that is the same for all hosts behind it.
+        has_alias: ``name`` is a HostKeyAlias, which stands in known_hosts without a port.
     """
 
     address: str
@@ -51,49 +54,58 @@ class Hop:
     proxy_command: str | None = None
     attempts: int = 1
     forward_agent: bool = False
+    proxy: str | None = None
+    has_alias: bool = False
+
+    @property
+    def known_port(self) -> int:
+        """The port in known_hosts."""
+        return 22 if self.has_alias else self.port
 
     @property
     def where(self) -> str:
-        host = f"[{self.address}]" if ":" in self.address else self.address
-        return f"{self.user}@{host}:{self.port}"
+        return f"{self.user}@{hostport.join(self.address, self.port)}"
 
 
-def route(target: Target) -> list[Hop]:
+def route(target: Target, *, through_ssh: bool = False) -> list[Hop]:
     """Return the hops to a target in order. The last one is the target.
+
+    Parameters:
+        through_ssh: leave the jump hosts to the system's ssh, if it is installed.
 
     Raises:
         UsageError: an ssh_config or jump host is invalid, or a name is unsafe in a ProxyCommand.
     """
     try:
-        return _route(target)
+        return _route(target, through_ssh)
     except UsageError as error:
         error.host = error.host or target.name
         raise
 
 
-def _route(target: Target) -> list[Hop]:
-    config = _read_config(target)
-    address = target.address or target.name
-    target_hop = _hop(target, config, address, target.port, target.user)
-    if target_hop.proxy_command is not None and not target.jump_hosts:
-        # Paramiko replaces %p and %r with the values of the configuration.
-        options = (f"port {target_hop.port}", f"user {target_hop.user}", *target.ssh_options)
-        config = _read_config(dataclasses.replace(target, ssh_options=options))
-        return [_hop(target, config, address, target.port, target.user)]
-    jumps = list(target.jump_hosts) or _proxy_jump(config, address)
-    hops = [_jump(target, config, jump) for jump in jumps]
-    if len(hops) > MAX_HOPS:
+def _route(target: Target, through_ssh: bool) -> list[Hop]:
+    settings = _settings(dataclasses.replace(target, jump_hosts=()))
+    hop = _hop(target, settings)
+    configured_jumps = settings.given("proxyjump")
+    jumps: Sequence[str] = target.jump_hosts
+    if not jumps and configured_jumps and hop.proxy_command is None:
+        jumps = [part.strip() for part in configured_jumps.split(",")]
+    if len(jumps) > MAX_HOPS:
         raise UsageError(f"more than {MAX_HOPS} jump hosts")
-    return [*hops, dataclasses.replace(target_hop, proxy_command=None)]
+    if jumps and through_ssh and openssh.is_installed(target):
+        command = _expand(openssh.proxy_command(target, jumps), target, settings)
+        return [dataclasses.replace(hop, proxy_command=command, proxy=jumps[0])]
+    if jumps:
+        hop = dataclasses.replace(hop, proxy_command=None, proxy=None)
+    return [*(_jump(target, jump) for jump in jumps), hop]
 
 
-def _jump(target: Target, config: HostOptions, text: str) -> Hop:
-    user, host, port = split_jump(text)
+def _jump(target: Target, text: str) -> Hop:
     # Jump hosts may need other keys and pinned hosts than the target.
-    jump_target = dataclasses.replace(target, key_files=(), known_hosts=None, password=None)
-    hop = _hop(jump_target, config, host, port, user)
+    jump = openssh.jump_target(target, text)
+    hop = _hop(jump, _settings(jump))
     keys = tuple(Path(name).expanduser() for name in target.key_files)
-    hosts = (Path(target.known_hosts).expanduser(),) if target.known_hosts else ()
+    hosts = tuple(Path(name).expanduser() for name in openssh.known_hosts_files(target))
     return dataclasses.replace(
         hop,
         key_files=tuple(dict.fromkeys(keys + hop.key_files)),
@@ -101,91 +113,93 @@ def _jump(target: Target, config: HostOptions, text: str) -> Hop:
     )
 
 
-def _hop(target: Target, config: HostOptions, host: str, port: int | None, user: str | None) -> Hop:
-    check_names(host, user)  # the lookup puts them into ProxyCommand and Match exec
-    options = config(host)
-    address = options.get("hostname", host)
-    chosen_port = port or int(options.get("port", 22))
+def _hop(target: Target, settings: Settings) -> Hop:
+    def paths(name: str) -> list[Path]:
+        return [Path(_expand(file, target, settings)).expanduser() for file in settings.files(name)]
+
     own_keys = [Path(name).expanduser() for name in target.key_files]
-    configured_keys = [Path(name).expanduser() for name in options.get("identityfile", [])]
-    default_keys = [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
-    identities_only = options.get("identitiesonly", "no").lower() == "yes"
+    keys = paths("identityfile") or [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
+    known_hosts = [
+        *(paths("userknownhostsfile") or [Path("~/.ssh/known_hosts").expanduser()]),
+        *(paths("globalknownhostsfile") or [Path("/etc/ssh/ssh_known_hosts")]),
+    ]
+    checking = settings.get("stricthostkeychecking", "yes").lower()
+    if target.known_hosts:
+        known_hosts, checking = [Path(target.known_hosts).expanduser()], "yes"
+    proxy = settings.given("proxycommand")
     return Hop(
-        address=address,
-        port=chosen_port,
-        user=user or options.get("user") or getpass.getuser(),
-        name=options.get("hostkeyalias", address),
-        key_files=tuple(
-            own_keys
-            or [key for key in configured_keys or default_keys if configured_keys or key.exists()]
-        ),
-        use_agent=not own_keys and not identities_only,
-        known_hosts=_known_hosts(target, options.get("userknownhostsfile")),
-        check_key=target.host_key_checking
-        and options.get("stricthostkeychecking", "yes").lower() not in ("no", "off"),
+        address=settings["hostname"],
+        port=int(settings["port"]),
+        user=settings["user"],
+        name=settings.get("hostkeyalias", settings["hostname"]),
+        key_files=tuple(own_keys or [key for key in keys if key.exists()]),
+        use_agent=not own_keys and settings.get("identitiesonly", "no").lower() != "yes",
+        known_hosts=tuple(known_hosts),
+        check_key=target.host_key_checking and checking not in ("no", "off", "false"),
         password=target.password,
-        proxy_command=options.get("proxycommand"),
+        proxy_command=proxy and _expand(proxy, target, settings),
         forward_agent=FORWARD_AGENT in target.ssh_options,
-        attempts=int(options.get("connectionattempts", 1)),
+        attempts=int(settings.get("connectionattempts", 1)),
+        proxy=proxy,
+        has_alias="hostkeyalias" in settings,
     )
 
 
-def _known_hosts(target: Target, configured: str | None) -> tuple[Path, ...]:
-    if target.known_hosts:
-        return (Path(target.known_hosts).expanduser(),)
-    names = configured.split() if configured else ["~/.ssh/known_hosts"]
-    return (*(Path(n).expanduser() for n in names), Path("/etc/ssh/ssh_known_hosts"))
+def _expand(text: str, target: Target, settings: Settings) -> str:
+    """Replace the tokens that ``ssh -G`` leaves in commands and paths."""
+    name = target.address or target.name
+    tokens = {
+        "%": "%",
+        "d": str(Path.home()),
+        "h": settings["hostname"],
+        "k": settings.get("hostkeyalias", name),
+        "n": name,
+        "p": settings["port"],
+        "r": settings["user"],
+    }
+    return re.sub("%(.)", lambda token: tokens.get(token[1], token[0]), text)
 
 
-def _proxy_jump(config: HostOptions, address: str) -> list[str]:
-    text = config(address).get("proxyjump", "none")
-    return [] if text.lower() == "none" else [part.strip() for part in text.split(",")]
+def _settings(target: Target) -> Settings:
+    address = target.address or target.name
+    check_names(address, target.user)  # They end up in ProxyCommand and Match exec.
+    has_input = target.ssh_config != os.devnull or target.ssh_arguments
+    if has_input and openssh.is_installed(target):
+        return openssh.settings(target)
+    values = {"hostname": address, "port": "22", **_read_without_ssh(target, address)}
+    for line in reversed(target.ssh_options):
+        name, value = openssh.split_setting(line)
+        values[name] = value if name == "proxycommand" else value.replace('"', "")
+    values["port"] = str(target.port or values["port"])
+    values["user"] = target.user or values.get("user") or getpass.getuser()
+    return Settings(values)
 
 
-def _read_config(target: Target) -> HostOptions:
-    path = Path(target.ssh_config or "~/.ssh/config").expanduser()
-    if target.ssh_config and not path.is_file():
-        raise UsageError(
-            f"there is no ssh_config file {path}",
-            hint="correct ansible_ssh_common_args or remove -F",
-        )
-    text = "\n".join([*target.ssh_options, *_lines(path, 0)])
+def _read_without_ssh(target: Target, address: str) -> dict[str, str]:
+    path = openssh.config_file(target)
+    try:
+        text = path.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return {}
     if not text:  # the server can then start its handshake while Paramiko is imported
-        return lambda host: {}
+        return {}
     from paramiko import ConfigParseError, SSHConfig
 
     if "exec" in text:  # Paramiko runs `Match exec` with Invoke
         lazy_invoke.load()
+    # Paramiko replaces %p and %r with the values of the configuration.
+    own = [
+        f"{name} {value}" for name, value in (("port", target.port), ("user", target.user)) if value
+    ]
     try:
-        return SSHConfig.from_text(text).lookup
+        options = SSHConfig.from_text("\n".join([*own, text])).lookup(address)
     except (ConfigParseError, ValueError) as error:
-        raise UsageError(f"cannot parse this file: {error}", at=Location(str(path))) from None
-
-
-def _lines(path: Path, depth: int, section: str = "Host *") -> list[str]:
-    """Return the file's lines with each Include expanded, because Paramiko does not do this.
-
-    Parameters:
-        section: the Host or Match line that applies at the start of the file.
-    """
-    try:
-        text = path.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return []
-    lines: list[str] = []
-    for line in text.splitlines():
-        if _SECTION.match(line):
-            section = line
-        match = _INCLUDE.match(line)
-        if not match or depth > MAX_HOPS:
-            lines.append(line)
-            continue
-        for name in match[1].split():
-            pattern = Path(name).expanduser()
-            base = Path("/" if pattern.is_absolute() else "~/.ssh").expanduser()
-            for included in sorted(base.glob(str(pattern).lstrip("/"))):
-                included_lines = _lines(included, depth + 1, section)
-                lines += included_lines
-                if any(map(_SECTION.match, included_lines)):
-                    lines.append(section)  # ends the last section of the included file
-    return lines
+        raise UsageError(
+            f"cannot parse this file: {error}",
+            at=Location(str(path)),
+            hint="install OpenSSH's client, which provision then asks for the settings",
+        ) from None
+    return {
+        name: "\n".join(value) if isinstance(value, list) else str(value)
+        for name, value in options.items()
+    }

@@ -17,10 +17,11 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from provision.errors import Unreachable
-from provision.transport import known_hosts
+from provision.transport import children, known_hosts, login_errors
 from provision.transport.authenticate import authenticate
 from provision.transport.channel import limited
 from provision.transport.logins import Deadline
+from provision.transport.openssh import DEAD_AFTER, KEEPALIVE, Settings
 from provision.transport.route import Hop, route
 from provision.transport.target import Target
 
@@ -43,9 +44,6 @@ MACS = (
     "hmac-sha2-512",
 )
 KEX_FIRST = ("curve25519-sha256@libssh.org", "ecdh-sha2-nistp256")
-KEEPALIVE = 10
-DEAD_AFTER = 30
-"""Seconds without acknowledgment after which a connection counts as broken."""
 
 # Without a handler, Python would print Paramiko's tracebacks.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -97,7 +95,8 @@ class SshConnection:
 
     def __init__(self, target: Target, hops: Sequence[Hop] = ()) -> None:
         self._target = target
-        hops = hops or route(target)
+        hops = hops or route(target, through_ssh=True)
+        self._proxy: children.Child | None = None
         self._transports: list[Transport] = []
         try:
             for hop in hops:
@@ -149,9 +148,12 @@ class SshConnection:
             with contextlib.suppress(OSError, AttributeError):
                 transport.sock.shutdown(socket.SHUT_RDWR)
             transport.close()
+        if self._proxy is not None:
+            children.stop(self._proxy)
 
     def _connect(self, hop: Hop, deadline: Deadline) -> Transport:
-        with deadline.turn_at(hop.address, hop.port, self._target.name) as server:
+        first_server = (hop.proxy, 0) if hop.proxy else (hop.address, hop.port)
+        with deadline.turn_at(*first_server, self._target.name) as server:
             try:
                 sock = self._socket(hop, deadline)
             except Unreachable as error:
@@ -161,7 +163,7 @@ class SshConnection:
                 try:
                     return self._log_in(hop, sock, deadline)
                 except Unreachable as error:
-                    if deadline.over:
+                    if deadline.over and not hop.proxy:
                         server.silent(error)
                     raise
 
@@ -201,7 +203,7 @@ class SshConnection:
                     "allows TCP forwarding",
                 ) from None
         if hop.proxy_command:
-            return _proxy(hop.proxy_command)
+            return self._start_proxy(hop.proxy_command)
         # A str would make Python import the IDNA codec, which takes 3 ms.
         address: Any = hop.address.encode() if hop.address.isascii() else hop.address
         for attempts_left in range(max(1, hop.attempts) - 1, -1, -1):
@@ -218,7 +220,31 @@ class SshConnection:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, DEAD_AFTER * 1000)
         return sock
 
+    def _start_proxy(self, command: str) -> socket.socket:
+        """Run a ProxyCommand, and return a socket that is connected to it."""
+        ours, theirs = socket.socketpair()
+        self._proxy_errors = children.private_path()
+        with theirs, self._proxy_errors.open("wb") as errors:
+            self._proxy = children.start(
+                ["/bin/sh", "-c", "exec " + command], stdin=theirs, stdout=theirs, stderr=errors
+            )
+        return ours
+
+    def _proxy_log(self) -> str:
+        """Return the messages of a ProxyCommand that has failed."""
+        if self._proxy is None:
+            return ""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            if self._proxy.wait(1):
+                return self._proxy_errors.read_text(errors="replace")
+        return ""
+
     def _login_error(self, hop: Hop, error: Exception, deadline: Deadline) -> Unreachable:
+        if log := self._proxy_log():
+            settings = Settings(
+                user=hop.user, hostname=hop.address, port=str(hop.port), proxycommand=str(hop.proxy)
+            )
+            return login_errors.login_error(self._target, log, settings, is_from_proxy=True)
         text = str(error) or type(error).__name__
         if deadline.over or isinstance(error, TimeoutError):
             reason = f"no SSH session within {self._target.connect_timeout:g} s: {text}"
@@ -280,20 +306,6 @@ def _discard(transport: Transport | None, sock: Any) -> None:
         transport.close()
     with contextlib.suppress(OSError):
         sock.close()
-
-
-def _proxy(command: str) -> socket.socket:
-    """Run a ProxyCommand, and return a socket that is connected to it."""
-    ours, theirs = socket.socketpair()
-    with theirs:
-        subprocess.Popen(
-            ["/bin/sh", "-c", "exec " + command],
-            stdin=theirs.fileno(),
-            stdout=theirs.fileno(),
-            stderr=subprocess.DEVNULL,
-            start_new_session=True,
-        )
-    return ours
 
 
 def _connection_error(hop: Hop, error: OSError, target: Target) -> Unreachable:

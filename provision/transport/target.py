@@ -12,6 +12,8 @@ CONNECTIONS = ("ssh", "local")
 SSH_ALIASES = ("smart", "paramiko", "paramiko_ssh")
 """Ansible's other names for ssh."""
 
+CLIENTS = ("auto", "openssh", "paramiko")
+
 BECOME_METHODS = ("sudo", "su")
 
 FORWARD_AGENT = "forwardagent yes"
@@ -92,15 +94,20 @@ class Target:
             and ~/.ssh are used.
         known_hosts: a file with pinned host keys. None uses ssh_config or ~/.ssh/known_hosts.
         host_key_checking: whether to check the host key. Only the user can turn this off.
-        ssh_config: a configuration file to use instead of ~/.ssh/config.
+        ssh_config: a configuration file to use instead of ~/.ssh/config. With ``os.devnull``,
+            the user's configuration only applies to jump hosts.
         jump_hosts: ``[user@]host[:port]``, in order.
-        ssh_options: lines that precede the configuration file.
+        ssh_options: lines of ssh_config that take precedence over all other settings.
         python: the interpreter on the node.
         directory: the working directory of a local agent.
         plugin: the connection plugin, if ``connection`` names one.
         connect_timeout: seconds to wait for each step of a login: the server's first answer, the
             key exchange, and the authentication. Targets that differ only in this share a
             connection.
+        client: ``openssh`` for the system's ssh, or ``paramiko``. ``auto`` means the system's ssh,
+            unless it is missing or there is a password. Dask workers always use Paramiko.
+        ssh_arguments: the user's further options of ssh. The other fields take precedence.
+        ssh_executable: the name or path of the system's ssh.
     """
 
     name: str
@@ -119,3 +126,6 @@ class Target:
     directory: str | None = None
     plugin: CommandRunner | None = None
     connect_timeout: float = field(default=10.0, compare=False)
+    client: str = "auto"
+    ssh_arguments: tuple[str, ...] = ()
+    ssh_executable: str = "ssh"

@@ -15,6 +15,7 @@ from provision.runner.connections.resolver import Connection
 from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find
 from provision.runner.outcome import Result
+from provision.transport import openssh
 from provision.transport.target import Target
 
 _ITEM = re.compile(r"(?m)^(?:[<>ch.][fdLDS]\S{9}|\*deleting) ")
@@ -50,7 +51,7 @@ def run(context: TaskContext) -> Result:
         scope = context.play.scope(context.host, context.task, context.extras)
         host = resolver.resolve(context.host, scope, Settings(), context.run.options)
     if host.target.connection != "local" and context.delegate != context.host:
-        command += [f"--rsh={shlex.join(_ssh(context, host.target, on_node))}"]
+        command += [f"--rsh={_rsync_words(_ssh(context, host.target, on_node))}"]
         become = context.connection.become
         if args["rsync_path"] or become:
             program = f"sudo -n -u {become.user} rsync" if become else ""
@@ -97,28 +98,24 @@ def _options(context: TaskContext) -> list[str]:
 def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
     """Return an ssh command that connects to the host with the settings of the task's session."""
     args = context.args
-    command = ["ssh", "-o", "BatchMode=yes"]
     port = args["dest_port"] or target.port
-    command += ["-p", str(port)] if port else []
-    if args["private_key"]:
-        command += ["-i", args["private_key"]]
+    keys = (args["private_key"],) if args["private_key"] else ()
     if on_node:
         # The session's keys and known hosts are on this machine, not on the node.
         checking = "yes" if args["verify_host"] else "accept-new"
-        return [*command, "-o", f"StrictHostKeyChecking={checking}"]
-    for key in target.key_files if not args["private_key"] else ():
-        command += ["-i", key]
-    if target.ssh_config:
-        command += ["-F", target.ssh_config]
-    if target.known_hosts:
-        command += ["-o", f"UserKnownHostsFile={target.known_hosts}"]
-    if not target.host_key_checking:
-        command += ["-o", "StrictHostKeyChecking=no"]
-    if target.jump_hosts:
-        command += ["-J", ",".join(target.jump_hosts)]
-    for option in target.ssh_options:
-        command += ["-o", option]
-    return command
+        command = ["ssh", *openssh.as_options("BatchMode=yes", f"StrictHostKeyChecking={checking}")]
+        return command + (["-p", str(port)] if port else []) + (["-i", *keys] if keys else [])
+    # rsync names the user itself.
+    target = replace(target, port=port, user=None, key_files=keys or target.key_files)
+    first = openssh.as_options("BatchMode=yes", "ControlMaster=no", "ClearAllForwardings=yes")
+    return [target.ssh_executable, *first, *openssh.options(target)]
+
+
+def _rsync_words(words: list[str]) -> str:
+    """Join words for --rsh. rsync has no backslash escapes, and reads two quotes as one."""
+    return " ".join(
+        word if word == shlex.quote(word) else "'" + word.replace("'", "''") + "'" for word in words
+    )
 
 
 def _remote(target: Target, path: str, with_user: bool) -> str:

@@ -11,6 +11,7 @@ from provision.runner.connections import resolver
 from provision.runner.connections.resolver import Connection
 from provision.runner.options import RunOptions
 from provision.templating import Scope, Templar, is_template
+from provision.transport import openssh
 from provision.transport.target import CommandRunner
 
 
@@ -73,7 +74,7 @@ class Connections:
         )
         if connection.target.plugin is not None:  # a plugin also reads other variables
             return connection
-        if connection.target.connection == "ssh":
+        if connection.target.ssh_arguments and not openssh.is_used(connection.target):
             self._warn_of_unused_options(variables)
         if not is_template(keywords) and not is_template(written):
             self._cache[host] = (key, connection)

@@ -24,6 +24,8 @@ from provision.inventory import Inventory
 from provision.located import VaultText
 from provision.runner.connections import resolver
 from provision.runner.options import RunOptions
+from provision.transport import openssh
+from provision.transport.target import Target
 
 if TYPE_CHECKING:  # slow to import
     from provision.transport.pool import SessionPool
@@ -48,7 +50,6 @@ def preconnect(
     if not connections:
         yield
         return
-    from provision.transport import ssh
     from provision.transport.payload import payload
 
     interval = sys.getswitchinterval()
@@ -57,7 +58,9 @@ def preconnect(
         with pool.changing_nothing():
             for connection in connections:
                 threading.Thread(target=_open, args=(pool, connection), daemon=True).start()
-            if any(connection.target.connection == "ssh" for connection in connections):
+            if any(_needs_paramiko(connection.target) for connection in connections):
+                from provision.transport import ssh
+
                 # Import the SSH library first, because no handshake can start without it.
                 ssh.load()
             # Read the agent's 190 files during the handshakes. Later, each read would compete with
@@ -67,6 +70,12 @@ def preconnect(
             yield
     finally:
         sys.setswitchinterval(interval)
+
+
+def _needs_paramiko(target: Target) -> bool:
+    with contextlib.suppress(ProvisionError):  # raised again in the play, which reports it
+        return target.connection == "ssh" and not openssh.is_used(target)
+    return False
 
 
 def _open(pool: SessionPool, connection: resolver.Connection) -> None:

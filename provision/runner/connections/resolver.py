@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from provision.errors import InventoryError, PlaybookError, did_you_mean
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import location_of
-from provision.runner.connections.ssh_arguments import SshArguments, parse
+from provision.runner.connections.ssh_arguments import split
 from provision.runner.keywords import as_bool
 from provision.runner.options import RunOptions
+from provision.transport.ssh_arguments import SshArguments, parse_words
 from provision.transport.target import (
     BECOME_METHODS,
+    CLIENTS,
     CONNECTIONS,
     SSH_ALIASES,
     Become,
@@ -52,6 +56,9 @@ _ALIASES: dict[str, tuple[str, ...]] = {
     "python": ("ansible_python_interpreter",),
     "timeout": ("ansible_timeout", "ansible_ssh_timeout"),
     "checking": ("ansible_host_key_checking", "ansible_ssh_host_key_checking"),
+    "client": ("provision_ssh_client",),
+    "resolved": ("provision_ssh_resolved",),
+    "executable": ("ansible_ssh_executable",),
     "become": ("ansible_become",),
     "become_user": ("ansible_become_user", "ansible_sudo_user"),
     "become_method": ("ansible_become_method",),
@@ -138,7 +145,16 @@ def resolve(
         )
     become = _become(host, variable, settings, options)
     if kind == "ssh":
-        return Connection(_ssh(host, variables, variable, settings, options, python), become)
+        target = _ssh(host, variables, variable, settings, options, python)
+        client = variable("client") or ("paramiko" if "paramiko" in name else "auto")
+        if client not in CLIENTS:
+            raise InventoryError(
+                f"provision_ssh_client is {client!r}, which is not an SSH client",
+                host=host,
+                at=location_of(client),
+                hint=f"use one of {', '.join(CLIENTS)}",
+            )
+        return Connection(replace(target, client=str(client)), become)
     directory = variables.get("playbook_dir")
     target = Target(
         host,
@@ -157,17 +173,16 @@ def _how_to_get(plugin: str) -> str:
 
 
 def unused_ssh_options(variables: Mapping[str, Any], options: RunOptions) -> Iterator[str]:
-    """Yield the SSH options in variables and settings that have no effect."""
-    for arguments in _ssh_arguments(variables, options):
-        yield from arguments.unused
+    """Yield the SSH options in variables and settings that have no effect with Paramiko."""
+    yield from _ssh_arguments(variables, options).unused
 
 
-def _ssh_arguments(variables: Mapping[str, Any], options: RunOptions) -> Iterator[SshArguments]:
-    """Yield the SSH options in variables and settings."""
-    for name in _ARGUMENTS:
-        text = variables.get(name) or options.connection_variables.get(name)
-        if text:
-            yield parse(text, name)
+def _ssh_arguments(variables: Mapping[str, Any], options: RunOptions) -> SshArguments:
+    """Return the SSH options in variables and settings."""
+    texts = {
+        name: variables.get(name) or options.connection_variables.get(name) for name in _ARGUMENTS
+    }
+    return parse_words([word for name, text in texts.items() if text for word in split(text, name)])
 
 
 def _ssh(
@@ -178,14 +193,7 @@ def _ssh(
     options: RunOptions,
     python: Any,
 ) -> Target:
-    fields: dict[str, Any] = {}
-    for arguments in _ssh_arguments(variables, options):
-        for field in arguments.__slots__:
-            value = getattr(arguments, field)
-            if field == "ssh_options":
-                fields[field] = (*fields.get(field, ()), *value)
-            elif field != "unused" and value not in (None, ()):
-                fields[field] = value
+    fields = _ssh_arguments(variables, options).fields()
     user = variable("user") or settings.remote_user or fields.get("user") or options.remote_user
     port = variable("port") or settings.port or fields.get("port")
     port = port or options.connection_variables.get("ansible_port")
@@ -200,10 +208,18 @@ def _ssh(
         fields["host_key_checking"] = False
     if python is not None:
         fields["python"] = str(python)
+    program = variable("executable") or options.connection_variables.get("ansible_ssh_executable")
+    if program:
+        fields["ssh_executable"] = os.path.expanduser(str(program))  # noqa: PTH111 - keeps "./"
     password = variable("password") or options.password
     fields["user"] = str(user) if user else None
     fields["port"] = int(_number(host, "port", port)) if port else None
     fields["password"] = None if password is None else str(password)
+    # A cluster's inventory repeats what ssh resolved at the last `up`. ssh resolves it again.
+    resolved = variable("resolved")
+    for field in ("user", "port") if isinstance(resolved, Mapping) else ():
+        if fields[field] == resolved.get(field):
+            fields[field] = None
     return Target(host, address=str(variable("host") or host), **fields)
 
 

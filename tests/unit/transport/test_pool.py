@@ -75,7 +75,7 @@ def test_a_failed_connection_fails_all_waiting_threads_and_is_retried_later(
     attempts: list[int] = []
     barrier = threading.Barrier(4)
 
-    def connect(target: Target) -> None:
+    def connect(target: Target, **options: object) -> None:
         attempts.append(1)
         raise Unreachable("refused")
 

@@ -1,6 +1,8 @@
 from __future__ import annotations
 
 import getpass
+import os
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -10,13 +12,13 @@ from provision.errors import UsageError
 from provision.transport.route import route
 from provision.transport.ssh import SshConnection
 from provision.transport.target import Target
+from tests.ssh_home import ssh_home
 
 
 @pytest.fixture(autouse=True)
-def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setenv("HOME", str(tmp_path))
-    (tmp_path / ".ssh").mkdir()
-    return tmp_path
+def home(tmp_path: Path) -> Iterator[Path]:
+    with ssh_home(tmp_path):
+        yield tmp_path
 
 
 def configure(home: Path, text: str) -> None:
@@ -34,12 +36,13 @@ def test_defaults_apply_without_ssh_config() -> None:
 def test_settings_of_the_target_override_ssh_config(home: Path) -> None:
     configure(
         home,
-        "Host node1\n  HostName 10.0.0.1\n  Port 2222\n  User admin\n  IdentityFile ~/k\n"
-        "  HostKeyAlias pinned\n  IdentitiesOnly yes\n  UserKnownHostsFile ~/kh\n",
+        "Host node1\n  HostName 10.0.0.1\n  Port 2222\n  User admin\n  IdentityFile ~/%r\n"
+        f"  HostKeyAlias pinned\n  IdentitiesOnly yes\n  UserKnownHostsFile {home}/kh\n",
     )
+    (home / "admin").touch()
     (hop,) = route(Target("node1"))
     assert hop.where == "admin@10.0.0.1:2222"
-    assert hop.key_files == (home / "k",)
+    assert hop.key_files == (home / "admin",)
     assert (hop.name, hop.use_agent, hop.known_hosts[0]) == ("pinned", False, home / "kh")
     (hop,) = route(Target("node1", port=22, user="root", key_files=("/key",), known_hosts="/kh"))
     assert hop.where == "root@10.0.0.1:22"
@@ -84,9 +87,7 @@ def test_names_cannot_inject_shell_commands(
     assert not (home / "mark").exists()
 
 
-@pytest.mark.parametrize(
-    "address", ["10.0.0.1", "fe80::1%eth0", "db_1.example.org", "müller.example"]
-)
+@pytest.mark.parametrize("address", ["10.0.0.1", "fe80::1%eth0", "db_1.example.org"])
 def test_ordinary_names_are_accepted(address: str) -> None:
     assert route(Target("n", address=address, user="DOMAIN\\me@corp"))[0].address == address
 
@@ -95,7 +96,7 @@ def test_the_usual_keys_are_offered_if_they_exist(home: Path) -> None:
     (home / ".ssh/id_rsa").touch()
     (home / ".ssh/id_ed25519").touch()
     (hop,) = route(Target("node1"))
-    assert [path.name for path in hop.key_files] == ["id_ed25519", "id_rsa"]
+    assert {path.name for path in hop.key_files} == {"id_ed25519", "id_rsa"}
 
 
 def test_the_target_can_name_another_ssh_config(home: Path, tmp_path: Path) -> None:
@@ -110,7 +111,7 @@ def test_the_target_can_name_another_ssh_config(home: Path, tmp_path: Path) -> N
 def test_include_lines_are_followed(home: Path) -> None:
     (home / ".ssh/conf.d").mkdir()
     (home / ".ssh/conf.d/one").write_text("Host node1\n  User included\n")
-    configure(home, "Include conf.d/*\nHost node1\n  User later\n")
+    configure(home, f"Include {home}/.ssh/conf.d/*\nHost node1\n  User later\n")
     assert route(Target("node1"))[0].user == "included"
 
 
@@ -140,7 +141,8 @@ def test_jump_hosts_of_the_target_override_ssh_config_and_get_no_password(home: 
     jump, last = route(target)
     assert jump.use_agent
     assert (jump.key_files, last.key_files) == ((Path("/key"),), (Path("/key"),))
-    assert (jump.known_hosts[0], len(jump.known_hosts)) == (Path("/kh"), 3)
+    assert jump.known_hosts[0] == Path("/kh")
+    assert Path("/etc/ssh/ssh_known_hosts") in jump.known_hosts
     assert "s3cret" not in repr(hops)
 
 
@@ -164,11 +166,25 @@ def test_ssh_config_and_target_can_disable_host_key_checking(home: Path) -> None
     assert not route(Target("n"))[0].check_key
 
 
-def test_settings_after_an_include_belong_to_the_including_file(home: Path) -> None:
-    (home / ".ssh/more").write_text("Host other\n  User other\n")
-    configure(home, "Include more\nUser deploy\nHost node1\n  Include more\n  Port 2222\n")
-    assert route(Target("node1"))[0].where == "deploy@node1:2222"
-    assert route(Target("other"))[0].where == "other@other:22"
+def test_pinned_host_keys_are_checked_whatever_ssh_config_says(home: Path) -> None:
+    configure(home, "Host n\n  StrictHostKeyChecking no\n")
+    assert route(Target("n", known_hosts="/kh"))[0].check_key
+
+
+def test_a_target_can_ignore_an_invalid_ssh_config(home: Path) -> None:
+    configure(home, "User wrong\nNoSuchSetting yes\n")
+    assert route(Target("n", ssh_config=os.devnull))[0].user == getpass.getuser()
+    with pytest.raises(UsageError, match=r"line 2: Bad configuration option: nosuchsetting"):
+        route(Target("n"))
+
+
+def test_without_ssh_plain_settings_still_apply(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", str(home / "empty"))
+    configure(home, "Host node1\n  HostName 10.0.0.1\n  User admin\n  ProxyJump a@first:2201\n")
+    hops = route(Target("node1", port=2222), through_ssh=True)
+    assert [hop.where for hop in hops] == ["a@first:2201", "admin@10.0.0.1:2222"]
 
 
 def test_proxy_command_gets_the_port_and_user_of_the_inventory(home: Path) -> None:

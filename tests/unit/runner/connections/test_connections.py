@@ -73,6 +73,8 @@ def test_localhost_uses_a_local_connection() -> None:
         ({"ansible_port": "many"}, Settings(), "port"),
         ({}, Settings(become=True, become_method="doas"), "doas"),
         ({"ansible_ssh_common_args": "-Z"}, Settings(), "-Z"),
+        ({"ansible_ssh_args": "-i"}, Settings(), "needs a value"),
+        ({"provision_ssh_client": "putty"}, Settings(), "putty"),
         ({"ansible_become": "perhaps"}, Settings(), "perhaps"),
     ],
 )
@@ -91,7 +93,10 @@ def test_invalid_connection_settings_are_refused(
         ("-p22", "port", 22),
         ("-l me", "user", "me"),
         ("-J a,b", "jump_hosts", ("a", "b")),
-        ("-o UserKnownHostsFile=/x", "known_hosts", "/x"),
+        ("-o UserKnownHostsFile=/x -o StrictHostKeyChecking=yes", "known_hosts", "/x"),
+        ("-o UserKnownHostsFile=/x", "ssh_options", ("userknownhostsfile /x",)),
+        ("-p 22 -o Port=23", "port", 22),
+        ("-4 -p 22 -o IdentityAgent=/a", "ssh_arguments", ("-4", "-o", "IdentityAgent=/a")),
         ("-oStrictHostKeyChecking=accept-new", "host_key_checking", True),
         ("-o 'ConnectTimeout 5'", "connect_timeout", 5.0),
         ("-C -q -o ControlMaster=auto -o ControlPersist=60s -tt -vvv", "unused", ()),
@@ -104,6 +109,24 @@ def test_invalid_connection_settings_are_refused(
 )
 def test_ssh_arguments_are_parsed(text: str, field: str, value: Any) -> None:
     assert getattr(ssh_arguments.parse(text, "v"), field) == value
+
+
+@pytest.mark.parametrize(
+    ("variables", "client"),
+    [
+        ({}, "auto"),
+        ({"ansible_connection": "ansible.builtin.paramiko_ssh"}, "paramiko"),
+        ({"ansible_connection": "paramiko", "provision_ssh_client": "openssh"}, "openssh"),
+    ],
+)
+def test_variables_choose_the_ssh_client(variables: dict[str, Any], client: str) -> None:
+    assert connection(variables).target.client == client
+
+
+def test_a_user_and_port_that_ssh_has_resolved_are_left_to_ssh() -> None:
+    resolved = {"provision_ssh_resolved": {"user": "ann", "port": 2222}}
+    target = connection({**resolved, "ansible_user": "bob", "ansible_port": 2222}).target
+    assert (target.user, target.port) == ("bob", None)
 
 
 def test_variables_for_ssh_override_the_general_ones() -> None:

@@ -1,0 +1,278 @@
+"""Connections through the system's ssh: one login per host, which all programs on it share.
+
+A master process logs in and holds the connection. Each program is started by another ssh process,
+which hands its stdin and stdout to the master. See ControlMaster in ssh_config(5).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import os
+import select
+import shlex
+import socket
+import subprocess
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from provision.agent.loader import MAGIC
+from provision.errors import Unreachable
+from provision.transport import children, login_errors, openssh
+from provision.transport.logins import Deadline
+from provision.transport.openssh import as_options
+from provision.transport.target import Target
+
+BUFFER_SIZE = 1 << 20
+LOGIN_STEPS = 3
+"""A login may take this many times the target's timeout: connect, exchange keys, authenticate."""
+HANDSHAKE_SECONDS = 2.0
+"""After this time, a login waits for the network, and no longer counts as using the CPU."""
+_SSH_FAILED = 255
+_OVERRIDES = {"stdinnull": "no", "forkafterauthentication": "no", "sessiontype": "default"}
+"""Settings that would detach a program. Older versions of ssh reject their names."""
+_FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
+
+
+class KeyFileIsOpen(Unreachable):
+    """ssh has ignored a private key because other users can read it."""
+
+
+class OpenSshChannel:
+    """Implements ``channel.Channel`` over an ssh process.
+
+    stderr is only passed on until the agent's loader has answered, so that neither ssh's messages
+    nor a login script's background jobs can end up between frames.
+    """
+
+    def __init__(self, connection: OpenSshConnection, command: str) -> None:
+        self._end, theirs = socket.socketpair()
+        self._errors, their_errors = socket.socketpair()
+        with theirs, their_errors:
+            for end in (self._end, theirs):
+                with contextlib.suppress(OSError):
+                    end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_SIZE)
+            self._process = connection.spawn(command, theirs, theirs, their_errors)
+        self._poller = select.poll()
+        self._poller.register(self._end, select.POLLIN)
+        self._poller.register(self._errors, select.POLLIN)
+        self._has_agent = False
+        self._recent_output = b""
+
+    def recv(self, timeout: float) -> bytes:
+        deadline = time.monotonic() + timeout
+        while ready := dict(self._poller.poll(max(0.0, deadline - time.monotonic()) * 1000)):
+            if self._errors.fileno() not in ready:
+                return self._read_output()
+            if not (data := self._errors.recv(1 << 16)):
+                self._poller.unregister(self._errors)
+            elif not self._has_agent:
+                return data
+        raise TimeoutError
+
+    def _read_output(self) -> bytes:
+        try:
+            data = self._end.recv(1 << 18)
+        except ConnectionResetError:
+            return b""
+        if not self._has_agent:
+            self._recent_output = self._recent_output[-len(MAGIC) :] + data
+            self._has_agent = MAGIC.encode() in self._recent_output
+        return data
+
+    def send(self, data: bytes | memoryview) -> None:
+        self._end.sendall(data)
+
+    def exit_status(self, timeout: float) -> int | None:
+        try:
+            return self._process.wait(timeout)
+        except subprocess.TimeoutExpired:
+            return None
+
+    def close(self) -> None:
+        with contextlib.suppress(OSError):
+            self._end.shutdown(socket.SHUT_RDWR)
+        children.stop(self._process)
+
+    def __del__(self) -> None:
+        # close() must not do this, because another thread may be reading.
+        self._end.close()
+        self._errors.close()
+
+
+class OpenSshConnection:
+    """Implements ``channel.Connection`` with the system's ssh.
+
+    Parameters:
+        is_repeated: the host was connected before. The user's own master is then only a last
+            resort, because a reboot may have broken it, or the user's groups may have changed.
+
+    Raises:
+        Unreachable: the login failed.
+        UsageError: ssh is missing, or rejects its options.
+    """
+
+    def __init__(self, target: Target, *, is_repeated: bool = False) -> None:
+        self._target = target
+        self._settings = settings = openssh.settings(target)
+        self.user = settings["user"]
+        self.where = settings.where
+        self._master: children.Child | None = None
+        self._socket: Path | None = None
+        self._is_closed = False
+        overrides = [f"{name}={value}" for name, value in _OVERRIDES.items() if name in settings]
+        if target.known_hosts and "knownhostscommand" in settings:
+            overrides.append("KnownHostsCommand=none")
+        self._program, *self._arguments = openssh.command(target, *as_options(*overrides))
+        if is_repeated or not self._can_share_users_master():
+            self._log_in(may_share=is_repeated)
+
+    @property
+    def alive(self) -> bool:
+        if self._is_closed:
+            return False
+        if self._master is None:
+            return Path(self._settings["controlpath"]).exists()
+        if self._master.poll() is not None:
+            self.close()
+        return not self._is_closed
+
+    def start(self, argv: Sequence[str]) -> OpenSshChannel:
+        return OpenSshChannel(self, shlex.join(argv))
+
+    def spawn(self, command: str, stdin: object, stdout: object, stderr: object) -> children.Child:
+        """Start a shell command on the host. The caller must pass it to ``children.stop``.
+
+        If the server refuses another session (MaxSessions), ssh logs in again by itself.
+        """
+        lines = ["ControlMaster=no", "BatchMode=yes", "ClearAllForwardings=yes", "LogLevel=ERROR"]
+        if self._socket is not None:
+            lines.append(f"ControlPath={openssh.quoted_path(self._socket)}")
+        argv = [self._program, "-T", *as_options(*lines), *self._arguments, command]
+        try:
+            return children.start(argv, stdin=stdin, stdout=stdout, stderr=stderr)
+        except OSError as error:
+            raise self._cannot_run(error) from None
+
+    def has_broken(self, status: int) -> bool:
+        """Return whether a command's exit status stands for a broken connection."""
+        if status != _SSH_FAILED and status >= 0:
+            return False
+        if self._master is not None:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._master.wait(0.2)  # It closes its sessions before it exits.
+        return not self.alive
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._stop_master()
+
+    def _stop_master(self) -> None:
+        if self._master is not None:
+            children.stop(self._master)
+        if self._socket is not None:
+            self._socket.unlink(missing_ok=True)
+
+    def _can_share_users_master(self) -> bool:
+        """Return whether the user's own master is running. Raises Unreachable for a wrong key."""
+        if not self._settings.given("controlpath"):
+            return False
+        check = [self._program, "-O", "check", *self._arguments]
+        try:
+            subprocess.run(
+                check,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                timeout=self._target.connect_timeout,
+                check=True,
+            )
+        except (subprocess.SubprocessError, OSError):
+            return False
+        # That master has checked the key against other files than the pinned one.
+        is_pinned = self._target.known_hosts and self._target.host_key_checking
+        if is_pinned and (error := login_errors.host_key_error(self._target, self._settings)):
+            raise error
+        return True
+
+    def _log_in(self, *, may_share: bool) -> None:
+        log = self._start_master()
+        if log is not None and login_errors.TOO_MANY_KEYS in log and self._target.key_files:
+            # ssh offers all keys of ssh-agent before the named ones.
+            self._arguments[:0] = as_options("IdentitiesOnly=yes")
+            log = self._start_master()
+        if log is None:
+            return
+        self._master = self._socket = None
+        if may_share and login_errors.is_denied(log) and self._can_share_users_master():
+            return
+        error = login_errors.login_error(self._target, log, self._settings)
+        if login_errors.is_denied(log) and login_errors.open_key_files(log):
+            raise KeyFileIsOpen(error.message, hint=error.hint, host=error.host)
+        raise error
+
+    def _start_master(self) -> str | None:
+        """Log in. Return ssh's log if that fails."""
+        target, settings = self._target, self._settings
+        jump = next(iter(target.jump_hosts), None) or settings.given("proxyjump")
+        proxy = jump or settings.given("proxycommand")
+        first_server = (proxy, 0) if proxy else (settings["hostname"], int(settings["port"]))
+        attempts = int(settings.get("connectionattempts", 1))
+        steps = LOGIN_STEPS * (1 + bool(proxy)) + attempts - 1
+        deadline = Deadline(math.ceil(target.connect_timeout) * steps)
+        with deadline.turn_at(*first_server, target.name) as server:
+            log = self._run_master(deadline)
+            if log is not None and not proxy and "timed out" in log:
+                server.silent(login_errors.login_error(target, log, settings))
+            return log
+
+    def _run_master(self, deadline: Deadline) -> str | None:
+        self._socket = path = children.private_path()
+        lines = [
+            "ControlMaster=yes",
+            f"ControlPath={openssh.quoted_path(path)}",
+            "ControlPersist=no",
+            "BatchMode=yes",
+            "LogLevel=DEBUG1",
+            *self._cipher_order(),
+        ]
+        argv = [self._program, "-N", *as_options(*lines), *self._arguments]
+        log_file = path.with_suffix(".log")
+        with log_file.open("w+b") as log, contextlib.ExitStack() as turn:
+            log_file.unlink()
+            turn.enter_context(deadline.turn())
+            nothing = subprocess.DEVNULL
+            try:
+                master = children.start(argv, stdin=nothing, stdout=nothing, stderr=log)
+            except OSError as error:
+                raise self._cannot_run(error) from None
+            self._master, began = master, time.monotonic()
+            try:
+                # ssh creates the socket after the login.
+                while master.poll() is None and not deadline.over:
+                    if path.exists():
+                        return None
+                    elapsed = time.monotonic() - began
+                    if elapsed > HANDSHAKE_SECONDS:
+                        turn.close()
+                    time.sleep(min(0.05, 0.002 + elapsed / 50))
+            except BaseException:
+                self._stop_master()
+                raise
+            ending = "\nThe login timed out." if master.poll() is None else ""
+            self._stop_master()
+            return os.pread(log.fileno(), BUFFER_SIZE, 0).decode(errors="replace") + ending
+
+    def _cipher_order(self) -> list[str]:
+        """Prefer the allowed AES-GCM ciphers to ssh's default, which takes more CPU time."""
+        ciphers = self._settings.get("ciphers", "").split(",")
+        if not ciphers[0].startswith("chacha20") or len(ciphers) == 1:
+            return []
+        return [f"Ciphers={','.join(sorted(ciphers, key=lambda name: name not in _FAST_CIPHERS))}"]
+
+    def _cannot_run(self, error: OSError) -> Unreachable:
+        return Unreachable(
+            f"{self.where}: cannot run {self._program}: {error.strerror}",
+            hint="check this machine's limits on processes and open files (ulimit -a)",
+            host=self._target.name,
+        )
