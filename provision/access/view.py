@@ -203,6 +203,7 @@ class ClusterView:
         given_up: set when checks must stop waiting.
         unformed: the parts, ``consul`` and ``swarm``, that are known never to have been formed.
         all_pairs: whether checks between nodes test every pair, instead of a few peers per node.
+        variables: returns a node's inventory variables by its name. This is slow.
     """
 
     nodes: Sequence[Node]
@@ -212,6 +213,7 @@ class ClusterView:
     given_up: threading.Event = field(default_factory=threading.Event)
     unformed: Sequence[str] = ()
     all_pairs: bool = False
+    variables: Callable[[str], Mapping[str, Any]] = lambda node: {}
 
     @property
     def has_consul(self) -> bool:

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.deprecated.json_keys import with_old_keys
-from provision.cli.output import heading, steps, table
+from provision.cli.output import heading, node_table, steps
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -31,8 +32,8 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
     """Show the cluster's nodes and their health.
 
     The exit code is 0 if every machine runs and every check passes, otherwise 2. If a command can
-    repair the cluster, the last line shows that command. -v lists all checks, including those that
-    fail because a node is stopped or new.
+    repair the cluster, the last line shows that command. -v lists all nodes and all checks,
+    including those that fail because a node is stopped or new.
     """
     from provision.cluster.status import status
 
@@ -60,7 +61,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
 def _show(status: Status, options: Settings) -> None:
     origin = f"imported from {status.origin}" if status.origin else status.cluster.driver.name
     heading(f"cluster {status.cluster.name} ({origin})")
-    table(
+    node_table(
         ("NODE", "ADDRESS", "MACHINE", "SYSTEM", "DOCKER", "SWARM", "CONSUL"),
         [
             (
@@ -103,11 +104,11 @@ def _show_checks(status: Status, options: Settings) -> None:
         findings = [str(finding) for finding in check.findings]
         unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
         fail_mark = click.style("FAIL", fg="red")
-        visible_findings = findings if options.verbosity else unexplained
+        visible_findings = findings if options.verbosity else grouping.condensed(unexplained)
         lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:
             lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
-    for line in explanations.lines():
+    for line in explanations.lines(condense=not options.verbosity):
         click.secho(line, fg="red")
     for line in lines:
         click.echo(line)

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
+from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
@@ -56,7 +58,7 @@ def command(
     """Check that the cluster works.
 
     PATHS are your own pytest-testinfra test files. They can use the fixtures `host` and `cluster`.
-    The exit code is 0 if every check passes, otherwise 2. -v lists all checks.
+    The exit code is 0 if every check passes, otherwise 2. -v lists all checks and nodes.
     """
     from provision.cli.console import open_output
     from provision.cluster.sharing import origin as origins
@@ -85,7 +87,7 @@ def command(
 
         common.record.checks += [CheckRecord(**asdict(result)) for result in verdict.results]
     failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
-    for line in report.explanations.lines():
+    for line in report.explanations.lines(condense=not common.verbosity):
         click.secho(line, fg="red")
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
@@ -113,6 +115,7 @@ class _AreaReport:
         self._phases: dict[str, PhaseOutput] = {}
         self._sizes: Mapping[str, int] = {}
         self._results: dict[str, list[CheckResult]] = {}
+        self._held_failures: dict[str, list[tuple[str, str]]] = {}
 
     def start(self, sizes: Mapping[str, int], nodes: Sequence[NodeStatus]) -> None:
         """Start a phase per area. ``sizes`` contains the number of checks in each area."""
@@ -132,14 +135,26 @@ class _AreaReport:
         if result.outcome == "failed":
             lines = result.message.splitlines()
             unexplained = self.explanations.unexplained(result.area, lines)
-            visible_lines = [name, *lines] if self._output.verbosity else unexplained
-            for number, line in enumerate(map(self._with_cluster, visible_lines)):
-                phase.write([Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")])
+            if self._output.verbosity:
+                self._show_failure(result.area, [name, *lines])
+            elif result.node and len(self.nodes) > grouping.FEW:
+                # The same check may still fail on the other nodes.
+                held = self._held_failures.setdefault(result.area, [])
+                held += [(result.node, "\n".join(unexplained))] if unexplained else []
+            else:
+                self._show_failure(result.area, grouping.condensed(unexplained))
         elif self._output.verbosity:
             mark = "ok" if result.outcome == "passed" else "skip"
             phase.write([Line(f"{mark:4}  {name}", "ok" if mark == "ok" else "skipped")])
         if len(results) == self._sizes.get(result.area):
             self._end_phase(result.area)
+
+    def _show_failure(self, area: str, lines: Sequence[str]) -> None:
+        from provision.report.narration import Line
+
+        for number, line in enumerate(map(self._with_cluster, lines)):
+            styled = Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")
+            self._phases[area].write([styled])
 
     def _set_nodes(self, nodes: Sequence[NodeStatus]) -> None:
         from provision.cluster.status import Explanations
@@ -159,6 +174,12 @@ class _AreaReport:
 
     def _end_phase(self, area: str) -> None:
         phase, results = self._phases[area], self._results[area]
+        held = self._held_failures.pop(area, [])
+        groups = grouping.grouped(held, itemgetter(0), lambda f: grouping.pattern(f[1], f[0]))
+        for (node, text), others in groups:
+            # Failures of users' own tests do not name their node.
+            named = text if text.startswith(f"{node} ") else f"{node}: {text}"
+            self._show_failure(area, grouping.with_others(named, others).splitlines())
         if not phase.ended:
             phase.result = _summary(results)
             phase.end(failed=any(result.outcome == "failed" for result in results))

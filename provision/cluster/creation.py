@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from threading import Lock
 
+from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
@@ -111,10 +112,10 @@ def on_each_machine(names: Sequence[str], act: Callable[[str], None]) -> dict[st
         with ThreadPool(max(1, min(len(names), 8))) as pool:
             list(pool.map(attempt, names))
     except KeyboardInterrupt:
-        unfinished = ", ".join(name for name in names if name not in finished)
-        completed = ", ".join(finished) or "no machine"
+        unfinished = grouping.names(name for name in names if name not in finished)
+        completed = grouping.names(finished) or "no machine"
         raise KeyboardInterrupt(f"finished: {completed}; not finished: {unfinished}") from None
-    return failures
+    return {name: failures[name] for name in names if name in failures}
 
 
 def raise_failures(failures: Mapping[str, ProvisionError], problem: str) -> None:

@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from provision import grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.survey.owner import MARK
@@ -128,7 +129,7 @@ def record_forming(cluster: Cluster, sessions: Sessions, parts: Sequence[str]) -
             marks[node.name] = dataclasses.replace(mark, parts={**mark.parts, part: origin})
     if failures := write_marks(cluster, sessions, survey, marks):
         raise MachineError(
-            "; ".join(map(str, failures)), hint="fix the cause, then run the same command again"
+            grouping.joined(failures), hint="fix the cause, then run the same command again"
         )
 
 

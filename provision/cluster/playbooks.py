@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.inventories import logins
 from provision.cluster.project_roles import copies_for
 from provision.errors import EXIT_ABORTED, MachineError
 from provision.inventory import Inventory
@@ -97,6 +98,7 @@ def run_playbooks(
         pending_handlers=cluster.store.pending_handlers,
         task_timeout=TASK_TIMEOUT,
         replaced_roles=roles,
+        **logins.run_options(cluster.declaration),
     )
     failures = _Failures()
     if roles:

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from provision import grouping
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent import kernel
 from provision.cluster.cluster import Cluster
@@ -58,7 +59,7 @@ def warn(store: ClusterStore, view: ClusterView, progress: Progress) -> None:
         return  # The next step reports the node.
     lines = []
     for features, nodes in lacking.items():
-        affected = "the nodes" if len(nodes) == len(view.nodes) else ", ".join(nodes)
+        affected = "the nodes" if len(nodes) == len(view.nodes) else grouping.names(nodes)
         lines.append(
             f"the kernel of {affected} does not support {kernel.unsupported(features)}; "
             "run `provision doctor` for alternatives"

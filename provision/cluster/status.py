@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from provision import grouping
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls, docker_tls, versions
@@ -146,15 +147,20 @@ class Explanations:
             self._counts[fault] += 1
         return lines
 
-    def lines(self) -> list[str]:
-        """Return a line for each fault, with the number of checks that it explains."""
-        return [
+    def lines(self, *, condense: bool = False) -> list[str]:
+        """Return a line for each fault, with the number of checks that it explains.
+
+        Parameters:
+            condense: return a fault that many nodes have only once.
+        """
+        lines = [
             clean(
                 f"{fault.node} {fault.problem}"
                 + (f"; {quantity(count, 'check')} could not run there" if count else "")
             )
             for fault, count in self._counts.items()
         ]
+        return grouping.condensed(lines) if condense else lines
 
 
 def repair(
@@ -183,7 +189,7 @@ def repair(
 
 def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, str] | None:
     def names(selected: Iterable[NodeStatus]) -> str:
-        return ", ".join(node.name for node in selected)
+        return grouping.names(node.name for node in selected)
 
     if stopped := names(node for node in nodes if node.state != "running"):
         return "provision up", f"start or create {stopped}, and install what is missing"

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -21,6 +22,7 @@ from provision.cluster.status import (
     node_rows,
     note_stopped,
 )
+from provision.cluster.survey.variables import declared_variables
 from provision.transport.pool import SessionPool
 
 if TYPE_CHECKING:
@@ -91,6 +93,7 @@ def verify(
                 is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
                 unformed=nodes[0].unformed,
                 all_pairs=all_pairs,
+                variables=partial(declared_variables, cluster),
             ),
             areas=[area for area in AREAS if area != "consul" or view.has_consul],
             prepare=lambda: swarm_faults or image_build.result(),

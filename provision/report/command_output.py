@@ -5,13 +5,15 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from operator import itemgetter
 from typing import Self, TextIO
 
+from provision import grouping
 from provision.report.console import PlainScreen, Screen, terminal_abilities
 from provision.report.narration import Display, Line, Narrator
 from provision.report.progress import PhaseRow, Progress, UnderWay
 from provision.report.record import CommandRecord, Recorder
-from provision.report.results import message
+from provision.report.results import failure_message, message
 from provision.report.text import seconds
 from provision.runner import events
 from provision.runner.events import Event, Status, Subscriber
@@ -176,6 +178,8 @@ class PhaseOutput:
         self._narrator = Narrator(_RESULT_VERBOSITY.get(output.verbosity, 3), display)
         self._failed_items: dict[tuple[int, str], list[events.ItemFinished]] = {}
         self._notes: set[str] = set()
+        self._held_notes: list[tuple[str, str]] = []
+        self._failures: set[tuple[int, str]] = set()
         self._tasks: dict[int, str] = {}
         self._changes: dict[str, list[str]] = {}
         self._list_changes = list_changes
@@ -241,19 +245,22 @@ class PhaseOutput:
         latest = entries[-1]
         hosts = [entry.host for entry in entries if entry.path == latest.path]
         task = clean(latest.output or latest.path.rpartition(" : ")[2])
-        return task if len(hosts) == len(self._hosts) else f"{', '.join(hosts)}: {task}"
+        return task if len(hosts) == len(self._hosts) else f"{grouping.names(hosts)}: {task}"
 
     def end(self, *, failed: bool) -> None:
         """End the phase, and show its result if it has one."""
         self.failed = failed
         self.ended = time.time()
+        self.lines += self._release_notes()
         if failed and not self.result:
             self.result = f"failed, {self.changes}" if self._hosts else "failed"
         if self.result:
             self.lines.append(Line(str(self.row()), "failed" if failed else "ok"))
         if self._list_changes:
             for task, hosts in self._changes.items():
-                self.lines.append(Line(f"     {clean(task)}: {', '.join(hosts)}", "changed"))
+                ordered = sorted(hosts, key=self._position) if self._has_many_hosts else hosts
+                nodes = grouping.names(ordered, complete=self._output.verbosity > 0)
+                self.lines.append(Line(f"     {clean(task)}: {nodes}", "changed"))
         self._output.flush()
 
     def row(self) -> PhaseRow:
@@ -267,21 +274,45 @@ class PhaseOutput:
         """Yield ``debug`` messages, warnings, and failures that are neither ignored nor rescued."""
         match event:
             case events.TaskStarted() | events.Warned():
+                if isinstance(event, events.TaskStarted):
+                    yield from self._release_notes()
                 yield from self._narrator.tell(event)
             case events.ItemFinished(status=Status.FAILED | Status.UNREACHABLE):
                 self._failed_items.setdefault((event.task_id, event.host), []).append(event)
             case events.HostFinished():
                 items = self._failed_items.pop((event.task_id, event.host), [])
                 failed = event.status in (Status.FAILED, Status.UNREACHABLE)
-                if failed and not (event.ignored or event.rescued):
+                if failed and not (event.ignored or event.rescued or self._is_repeated(event)):
                     for failure in (*items, event):
                         yield from self._narrator.tell(failure)
                 note = message(event.result) if event.result.get(events.ALWAYS_SHOWN) else ""
                 if note and note not in self._notes:
                     self._notes.add(note)
-                    yield _progress_line(
-                        "", note if note.startswith("warning: ") else f"note: {note}"
-                    )
+                    note = note if note.startswith("warning: ") else f"note: {note}"
+                    self._held_notes.append((event.host, note))
+                    if not self._has_many_hosts:
+                        yield from self._release_notes()
+
+    @property
+    def _has_many_hosts(self) -> bool:
+        return len(self._hosts) > grouping.FEW
+
+    def _position(self, host: str) -> int:
+        return self._hosts.index(host) if host in self._hosts else len(self._hosts)
+
+    def _is_repeated(self, event: events.HostFinished) -> bool:
+        """Return whether another of many hosts has failed alike. The final error names them all."""
+        failure = event.task_id, grouping.pattern(failure_message(event.result), event.host)
+        is_known = failure in self._failures
+        self._failures.add(failure)
+        return is_known and self._has_many_hosts
+
+    def _release_notes(self) -> list[Line]:
+        """Return the messages of the last task. One that many hosts share appears once."""
+        notes = sorted(self._held_notes, key=lambda note: self._position(note[0]))
+        self._held_notes = []
+        groups = grouping.grouped(notes, itemgetter(0), lambda n: grouping.pattern(n[1], n[0]))
+        return [_progress_line("", grouping.with_others(text, rest)) for (_, text), rest in groups]
 
 
 def command_output(

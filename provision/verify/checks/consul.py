@@ -13,12 +13,13 @@ import secrets
 import time
 from collections.abc import Callable, Iterator
 
-from provision import hostport
+from provision import grouping, hostport
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import consul_api as api
 from provision.verify.checks import consul_security
 from provision.verify.checks.base import Check, check
+from provision.verify.checks.peers import PEERS
 
 
 @check("consul.leader", "every node names the same Consul leader, one of the servers")
@@ -39,9 +40,9 @@ def leader(view: ClusterView) -> Iterator[Finding]:
         yield NO_CONSUL_LEADER
     yield from findings
     if len(set(leader_by_node.values())) > 1:
-        reason = ", ".join(
-            f"{node} says {address}" for node, address in sorted(leader_by_node.items())
-        )
+        opinions = [f"{node} says {address}" for node, address in sorted(leader_by_node.items())]
+        groups = grouping.grouped(opinions, grouping.first_word, lambda text: text.split()[-1])
+        reason = ", ".join(grouping.with_others(text, others) for text, others in groups)
         yield Finding(CLUSTER, "has several Consul leaders", reason)
     server_addresses = {hostport.join(server.address, 8300) for server in view.servers}
     for node_name, address in sorted(leader_by_node.items()):
@@ -112,7 +113,14 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 @check("consul.members", "the alive members are exactly the declared nodes, at their addresses")
 def members(view: ClusterView) -> Iterator[Finding]:
-    yield from view.for_each(view.nodes, lambda node: _members(view, node))
+    """Ask the servers and a few clients, because each answer lists all nodes.
+
+    The servers notice every client that drops out, and ``leader`` one in another cluster.
+    """
+    clients = [node for node in view.nodes if node.consul != "server"]
+    skipped = set() if view.all_pairs else set(clients[PEERS:])
+    observers = [node for node in view.nodes if node not in skipped]
+    yield from view.for_each(observers, lambda node: _members(view, node))
 
 
 def _members(view: ClusterView, node: Node) -> Iterator[Finding]:

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+from provision import grouping
 from provision.access.view import CLUSTER, ClusterView, Finding, Node
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import Check, check
@@ -66,7 +67,7 @@ def _summary(versions: Mapping[str, str]) -> str:
     nodes: dict[str, list[str]] = defaultdict(list)
     for name, version in sorted(versions.items()):
         nodes[version].append(name)
-    return " and ".join(f"{version} on {', '.join(names)}" for version, names in nodes.items())
+    return " and ".join(f"{version} on {grouping.names(names)}" for version, names in nodes.items())
 
 
 CHECKS: tuple[Check, ...] = (consul, docker)
