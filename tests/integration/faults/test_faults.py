@@ -53,6 +53,19 @@ STATUS_LINES = {
     "Docker Engine stopped": "gets no answer from Docker;",
 }
 
+SLOW = {
+    "address of one machine changed",
+    "two managers cut off from each other",
+    "one machine paused for a minute",
+    "disk full where Consul keeps its data",
+    "read-only file system on one node",
+    "dpkg killed while it configures a package",
+    "package mirror failing and returning",
+    "one host of twenty silent",
+    "module that hangs",
+}
+"""Faults that only `make test-long` causes."""
+
 LOST_MACHINE = "one machine and its data lost"
 
 UP = ("up", "--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "docker")
@@ -76,7 +89,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SoakCluster]:
     assert not list(leftovers(cluster))
 
 
-@pytest.mark.parametrize("name", faults.FAULTS)
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(name, marks=[pytest.mark.long] * (name in SLOW)) for name in faults.FAULTS],
+)
 def test_suggested_commands_repair_the_cluster_after_a_fault(
     cluster: SoakCluster, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
