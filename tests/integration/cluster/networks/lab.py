@@ -187,9 +187,9 @@ class NetworkLab:
 
 
 @contextmanager
-def network_lab(folder: Path, count: int = 2) -> Iterator[NetworkLab]:
+def network_lab(folder: Path, count: int = 2, *, image: str = "") -> Iterator[NetworkLab]:
     """Create servers and the user's ``~/.ssh``, and remove the servers afterward."""
-    image = server_image()
+    image = image or server_image()
     nodes = new_lab(folder)
     with ssh_home(folder / "home") as home, ExitStack() as cleanup:
         try:
