@@ -152,6 +152,14 @@ def import_(
             "default keys; use --ssh-key FILE to select another one",
             err=True,
         )
+    if imported.without_proxy:
+        addresses = " ".join(cluster.endpoints[name].address for name in imported.without_proxy)
+        click.echo(
+            f"warning: the owner reaches {', '.join(imported.without_proxy)} with a ProxyCommand, "
+            f"which is never imported; if you need one, add it to ~/.ssh/config under `Host "
+            f"{addresses}`",
+            err=True,
+        )
     node = next(iter(cluster.endpoints))
     steps(
         [

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import dataclasses
+import os
 import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -16,15 +17,19 @@ from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import ClusterView, Node
 from provision.cluster.declaration import Declaration
+from provision.cluster.inventories import logins
 from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
 from provision.cluster.request import ClusterRequest, apply
 from provision.cluster.shape import Shape
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
+from provision.machines.destination import Destination
 from provision.machines.driver import ClusterSpec, Driver, Endpoint
 from provision.machines.registry import effective_options, get_driver
+from provision.machines.ssh_files import ssh_arguments
 from provision.machines.store import ClusterState, ClusterStore, MachineRecord
 from provision.transport.session import Request, Sessions
+from provision.transport.ssh_arguments import with_arguments
 from provision.transport.target import Become, Target
 
 if TYPE_CHECKING:
@@ -181,9 +186,11 @@ class Cluster:
 
     def inventory(self) -> Inventory:
         """Load the inventory. A ``provision.yaml`` replaces the variables of an earlier one."""
-        from provision.inventory import load_inventory
+        from provision.cluster.inventories import merged
+        from provision.cluster.inventory_file import renew_connections
 
-        inventory = load_inventory([str(self.store.inventory)])
+        inventory = merged.load(self.store, self.declaration)
+        renew_connections(inventory, self.endpoints, self.store.known_hosts)
         if self.project.exists:
             inventory.ignore_file(variables_file(self.store))
         return inventory
@@ -225,6 +232,7 @@ class Cluster:
                 variables={} if self.has_consul else {"consul_enabled": False},
                 labels={node.name: node.labels for node in self.declaration.nodes if node.labels},
                 switches={} if autolock is None else {"swarm_autolock": autolock},
+                connections={node.name: node.connection for node in self.declaration.nodes},
             )
         )
 
@@ -281,7 +289,7 @@ class Cluster:
             more_sessions: opens additional sessions to busy nodes, see AgentNodes.
         """
         targets = self.targets()
-        access = AgentNodes(targets, sessions, unreachable, more_sessions)
+        access = AgentNodes(targets, sessions, unreachable, more_sessions, self.become)
         return ClusterView(self.nodes, access, self.consul)
 
     def targets(self) -> dict[str, Target]:
@@ -290,7 +298,17 @@ class Cluster:
 
     def target(self, name: str) -> Target:
         """Return the connection settings of a machine, with its pinned host key."""
-        return target(name, self.endpoints[name], self.store.known_hosts)
+        return self.complete(target(name, self.endpoints[name], self.store.known_hosts))
+
+    def complete(self, machine: Target) -> Target:
+        """Add the password and the settings of a server's inventory to a target."""
+        node = self.declaration.node(machine.name)
+        return logins.complete(self.store, node, machine, self.variables)
+
+    def become(self, name: str) -> Become:
+        """Return how to become root on a machine, with the password if there is one."""
+        user = self.endpoints[name].user if name in self.endpoints else ""
+        return logins.become(self.store, self.declaration.node(name), user, self.variables)
 
     @property
     def consul(self) -> ConsulTokens | None:
@@ -374,8 +392,11 @@ def new_secret() -> str:
 
 
 def target(name: str, endpoint: Endpoint, known_hosts: Path) -> Target:
-    """Return the connection settings of a machine."""
-    return Target(
+    """Return the connection settings of a machine.
+
+    The runner derives the same ones from the cluster's inventory, so both share their sessions.
+    """
+    machine = Target(
         name=name,
         address=endpoint.address,
         port=endpoint.port,
@@ -385,6 +406,11 @@ def target(name: str, endpoint: Endpoint, known_hosts: Path) -> Target:
         jump_hosts=tuple(endpoint.jump_hosts),
         connect_timeout=endpoint.connect_timeout,
     )
+    if not endpoint.destination:
+        return dataclasses.replace(machine, client="paramiko", ssh_config=os.devnull)
+    host, user, port = Destination.parse(endpoint.destination)
+    server = dataclasses.replace(machine, address=host, user=user, port=port)
+    return with_arguments(server, ssh_arguments(name, endpoint, known_hosts))
 
 
 def call_module(
@@ -393,18 +419,20 @@ def call_module(
     module: str,
     args: Mapping[str, Any],
     timeout: float | None = None,
+    become: Become | None = None,
 ) -> dict[str, Any]:
     """Run a module on a machine as root and return its result. ``failed`` is set if it failed.
 
     Parameters:
         timeout: seconds; None to wait forever.
+        become: the result of ``Cluster.become``. The default is sudo without a password.
 
     Raises:
         Unreachable: the machine does not answer.
         TaskFailed: the machine answers, but sudo fails.
     """
     request = Request(module, args, timeout=timeout)
-    return sessions.get(machine, Become()).call(request).result
+    return sessions.get(machine, become or Become()).call(request).result
 
 
 def _endpoints(state: ClusterState) -> dict[str, Endpoint]:

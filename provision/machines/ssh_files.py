@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import re
+import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
 from provision.machines.driver import Endpoint
+from provision.machines.ssh_login import LOGIN_SETTINGS, PINNED_ONLY, UserSsh, without
+from provision.transport.openssh import quoted
+from provision.transport.target import split_jump
 
 _HEADER = "# Written by provision. Do not edit: changes are overwritten.\n"
 
@@ -73,13 +79,63 @@ def ssh_config_text(endpoints: Mapping[str, Endpoint], known_hosts: Path) -> str
             "StrictHostKeyChecking": "yes",
             # Without it, ssh waits for minutes if a firewall drops the packets.
             "ConnectTimeout": str(int(_TIMEOUT_FACTOR * endpoint.connect_timeout)),
-            "ProxyJump": ",".join(endpoint.jump_hosts) or None,
+            "HostKeyAlias": host_key_alias(name, endpoint) if endpoint.destination else None,
             "ControlMaster": "no",
             "ControlPath": "none",
         }
         lines = [f"  {key} {value}\n" for key, value in options.items() if value is not None]
+        lines += [f"  {line}\n" for line in _server_settings(name, endpoint)]
         blocks.append(f"\nHost {name}\n{''.join(lines)}")
     return "".join(blocks)
+
+
+def host_key_alias(name: str, endpoint: Endpoint) -> str:
+    """Return a machine's own entry in ``known_hosts``. Its address may change, or be ambiguous."""
+    return _host_pattern(name, endpoint.port)
+
+
+def ssh_arguments(name: str, endpoint: Endpoint, known_hosts: Path) -> list[str]:
+    """Return the arguments with which ssh reaches a machine, and accepts only its pinned keys.
+
+    ssh does not pass options on to jump hosts, so it checks those against the user's files.
+    """
+    settings = [f"UserKnownHostsFile={_quoted(known_hosts)}", "StrictHostKeyChecking=yes"]
+    if endpoint.jump_hosts:
+        settings.append(f"ProxyJump={','.join(endpoint.jump_hosts)}")
+    if not endpoint.destination:
+        return ["-F", os.devnull, *(word for line in settings for word in ("-o", line))]
+    settings += [f"HostKeyAlias={host_key_alias(name, endpoint)}", *PINNED_ONLY]
+    replaced = [line.partition("=")[0].lower() for line in settings]
+    words = [word for line in settings for word in ("-o", line)]
+    words += without(endpoint.ssh_arguments, replaced)
+    # Otherwise, ssh-agent's keys come first, and can use up the attempts that the server allows.
+    return [*words, "-o", "IdentitiesOnly=yes"] if endpoint.key_file else words
+
+
+def _server_settings(name: str, endpoint: Endpoint) -> list[str]:
+    """Return the lines that replace the user's configuration, which ``ssh -F`` does not read."""
+    ssh, lines = UserSsh.of(name, endpoint), []
+    jumps = list(endpoint.jump_hosts)
+    for line in endpoint.ssh_settings:
+        keyword, _, value = line.partition(" ")
+        value = re.sub("%[%n]", lambda m: ssh.destination.host if m[0] == "%n" else m[0], value)
+        if keyword == "proxyjump":
+            jumps = value.split(",")
+        elif keyword in LOGIN_SETTINGS and value != str(endpoint.key_file):
+            lines.append(f"{keyword} {value if keyword == 'proxycommand' else quoted(value)}")
+    if jumps:
+        # With ProxyJump, ssh would look for the jump host in this file, and not in the user's.
+        user, host, port = split_jump(jumps.pop())
+        flags = {
+            "-F": "".join(ssh.values("-F")[-1:]),
+            "-J": ",".join(jumps),
+            "-l": user,
+            "-p": port,
+        }
+        words = [str(word) for pair in flags.items() if pair[1] for word in pair]
+        rest = shlex.join([*words, "--", host]).replace("%", "%%")
+        lines.append(f"ProxyCommand ssh -W '[%h]:%p' {rest}")
+    return lines
 
 
 def _host_pattern(host: str, port: int) -> str:

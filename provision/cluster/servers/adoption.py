@@ -10,6 +10,8 @@ from provision.cluster.creation import on_each_machine
 from provision.cluster.declaration import DeclaredNode
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.machines.driver import ClusterSpec, Endpoint, Progress
+from provision.machines.server_options import route, ssh_of
+from provision.machines.ssh_login import place
 from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 
@@ -20,13 +22,22 @@ def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
     Raises:
         UsageError: another cluster of this user has adopted one of the servers.
     """
-    addresses = {_address(machine) for machine in machines if machine.driver == "static"}
-    for name in ClusterStore.names(store.root) if addresses else ():
+    servers = [machine for machine in machines if machine.driver == "static"]
+    others = [name for name in ClusterStore.names(store.root) if name != store.name]
+    if servers and others:
+        endpoints = [_declared_endpoint(server) for server in servers]
+        _require_free(store, [endpoint for endpoint in endpoints if endpoint])
+
+
+def _require_free(store: ClusterStore, endpoints: Sequence[Endpoint]) -> None:
+    for name in ClusterStore.names(store.root) if endpoints else ():
         if name == store.name:
             continue
         with suppress(DataError, NoSuchCluster):  # a damaged cluster must not block others
-            for machine in Cluster.open(store.root, name).declaration.servers:
-                if _address(machine) in addresses:
+            other = Cluster.open(store.root, name)
+            for machine in other.declaration.servers:
+                theirs = other.endpoints.get(machine.name) or _declared_endpoint(machine)
+                if theirs and any(_is_same_server(theirs, ours) for ours in endpoints):
                     raise UsageError(
                         f"{machine.name} belongs to cluster '{name}'",
                         hint=f"leave this server out, or release it first with `provision "
@@ -34,8 +45,19 @@ def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
                     )
 
 
-def _address(machine: DeclaredNode) -> tuple[str, str]:
-    return machine.options.get("address", ""), machine.options.get("port") or "22"
+def _declared_endpoint(server: DeclaredNode) -> Endpoint | None:
+    """Return a server's endpoint without connecting. The driver reports invalid options later."""
+    try:
+        return ssh_of(server.spec()).endpoint()
+    except UsageError:
+        return None
+
+
+def _is_same_server(first: Endpoint, second: Endpoint) -> bool:
+    """Compare two endpoints. The host key alone says nothing, because clones may share it."""
+    has_same_key = bool(set(first.host_keys) & set(second.host_keys))
+    has_same_address = first.cluster_address == second.cluster_address
+    return route(first) == route(second) or (has_same_key and has_same_address)
 
 
 def find_new(
@@ -58,4 +80,15 @@ def find_new(
         endpoints[name] = driver.find(spec, specs[name], progress)
 
     failures = on_each_machine(new_names, find)
-    return {name: endpoints[name] for name in new_names if name in endpoints}, failures
+    new = {name: endpoints[name] for name in new_names if name in endpoints}
+    _require_free(cluster.store, list(new.values()))
+    checked = {name: cluster.endpoints[name] for name in specs if name in cluster.endpoints}
+    for name, endpoint in new.items():
+        for other, theirs in checked.items():
+            if _is_same_server(theirs, endpoint):
+                raise UsageError(
+                    f"{other} and {name} are the same server: {place(endpoint)}",
+                    hint=f"leave {name} out",
+                )
+        checked[name] = endpoint
+    return new, failures

@@ -2,144 +2,208 @@
 
 from __future__ import annotations
 
+import dataclasses
 import re
-import shlex
 import subprocess
-from collections.abc import Mapping, Sequence
+import tempfile
+from collections.abc import Sequence
+from contextlib import closing
+from dataclasses import dataclass
 from pathlib import Path
 
+from provision.cluster.cluster import target
 from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
+from provision.cluster.inventories import passwords
+from provision.cluster.inventories.names import LOGIN_PASSWORDS
 from provision.cluster.servers import from_inventory, requirements
-from provision.errors import MachineError, UsageError
-from provision.machines.installing import how_to_install
-from provision.terminal import clean
+from provision.errors import UsageError, did_you_mean
+from provision.machines import host_keys
+from provision.machines.destination import Destination
+from provision.machines.ssh_files import known_hosts_text
+from provision.machines.ssh_login import TIMEOUT, UserSsh
 from provision.threads import ThreadPool
-from provision.transport.route import DEFAULT_KEYS
 
-_DESTINATION = re.compile(r"(?:(?P<user>[\w.][\w.-]*)@)?(?P<host>[\w][\w.-]*)(?::(?P<port>\d+))?")
-_NAMED_DESTINATION = re.compile(rf"(?P<name>\w[\w-]*)={_DESTINATION.pattern}")
-_PUBLIC_KEY = re.compile(r"(ssh-ed25519 [A-Za-z0-9+/=]+)(?: .*)?")
-_SSH_OPTIONS = (
-    "-o",
-    "BatchMode=yes",
-    "-o",
-    "ConnectTimeout=10",
-    "-o",
-    "StrictHostKeyChecking=accept-new",
-)
+_NAMED = re.compile(r"(\w[\w.-]*)=(.+)")
+_INVENTORY_SUFFIXES = (".ini", ".yml", ".yaml", ".json", ".toml", ".cfg", ".conf", ".txt")
+
+
+@dataclass(frozen=True, slots=True)
+class _Server:
+    """A server that an argument stands for.
+
+    Parameters:
+        key: its host key, if its name is its host name.
+    """
+
+    node: DeclaredNode
+    argument: str
+    key: str = ""
 
 
 def read_servers(texts: Sequence[str]) -> tuple[DeclaredNode, ...]:
     """Return existing servers as machines of a cluster.
 
     Parameters:
-        texts: each one is a destination for OpenSSH, ``[user@]host[:port]``, or the path of an
-            inventory. A server given as a destination is named after its host name. A host from an
-            inventory keeps its inventory name. ``NAME=destination`` stands for an inventory with
-            one host, so OpenSSH's configuration does not apply to it.
+        texts: each one is a destination for OpenSSH, ``[ssh://][user@]host[:port]``, or the path
+            of an inventory. A server given as a destination is named after its host name, unless
+            it is written as ``NAME=destination``. A host from an inventory keeps its name.
 
     Raises:
         UsageError: an argument is neither a destination nor an inventory, or two servers have the
             same name.
-        MachineError: OpenSSH cannot log in to a server.
+        MachineError: OpenSSH cannot log in to a server, or refuses its host key.
         InventoryError: the inventory is not valid.
     """
-    with ThreadPool(max_workers=16) as pool:
-        servers = [server for group in pool.map(_read_argument, texts) for server in group]
-    host_names = [name for name, _ in servers]
-    if duplicate_names := {name for name in host_names if host_names.count(name) > 1}:
-        raise requirements.duplicate_error(duplicate_names)
+    parsed = [_parse(text) for text in texts]  # Refuse bad input before the first connection.
+
+    def read(text: str, entry: list[_Server] | Destination) -> list[_Server]:
+        return [_visit(text, entry)] if isinstance(entry, Destination) else entry
+
+    # sshd drops some connections if more than ten are logging in, and they may share a bastion.
+    with ThreadPool(max_workers=8) as pool:
+        servers = [server for group in pool.map(read, texts, parsed) for server in group]
+    _refuse_duplicates(servers)
     return tuple(
-        DeclaredNode(name, index, "static", options=options)
-        for index, (name, options) in enumerate(servers, FIRST_NAMED_INDEX)
+        dataclasses.replace(server.node, index=index)
+        for index, server in enumerate(servers, FIRST_NAMED_INDEX)
     )
 
 
 def destination(server: DeclaredNode) -> str | None:
     """Return the destination that ``read_servers`` turns into this server, or None."""
     options = server.options
-    if server.driver != "static" or options.keys() - {"address", "user", "port", "host-key"}:
+    known = {"address", "user", "port", "host-key", "local-address"}
+    if server.driver != "static" or options.keys() - known:
         return None
-    text = f"{options.get('user', 'root')}@{options['address']}"
-    if (port := options.get("port", "22")) != "22":
-        text += f":{port}"
-    return text if _DESTINATION.fullmatch(text) else None
+    is_as_written = "local-address" in options
+    try:
+        host, user, port = Destination.parse(options["address"])
+        port = int(options.get("port") or 0) or port
+        user = options.get("user") or user
+        # Only this form falls back to root, and keeps a name that is not the host name.
+        if (not is_as_written and not user) or server.host_name not in ("", server.name):
+            return f"{server.name}={Destination(host, user, port)}"
+        return str(Destination(host, user, None if port == 22 and not is_as_written else port))
+    except (UsageError, ValueError):
+        return None
 
 
-def _read_argument(text: str) -> list[tuple[str, dict[str, str]]]:
-    """Return the name and the driver options of each server in a destination or inventory."""
-    if Path(text).exists():
-        servers = list(from_inventory.read(text))
-        if not servers:
-            raise UsageError(f"the inventory {text} has no hosts")
-        return servers
-    if match := _NAMED_DESTINATION.fullmatch(text):
-        options = {"address": match["host"], "user": match["user"], "port": match["port"]}
-        return [(match["name"], {key: value for key, value in options.items() if value})]
-    match = _DESTINATION.fullmatch(text)
-    if match is None:
+def _parse(text: str) -> list[_Server] | Destination:
+    """Return the servers of an argument, or a destination whose name is not known yet."""
+    if text and Path(text).exists():
+        return [_Server(node, text) for node in from_inventory.servers(text)]
+    if _is_path(text):
+        files = [str(path) for path in Path(text).parent.glob("*")]
         raise UsageError(
-            f"'{text}' is neither a server nor an existing inventory",
-            hint="write servers as user@address, separated by spaces",
+            f"the inventory {text} does not exist",
+            hint=did_you_mean(text, files)
+            or (
+                "correct the path" + ("" if "/" in text else f", or write a server as ssh://{text}")
+            ),
         )
-    return [_from_ssh(match["host"], match["user"], match["port"])]
+    named = _NAMED.fullmatch(text)
+    try:
+        server = Destination.parse(named[2] if named else text)
+    except UsageError as error:
+        raise UsageError(
+            f"'{text}' is neither a server nor an existing inventory: {error.message}",
+            hint="write servers as user@address or user@[IPv6 address]:port, separated by spaces",
+        ) from None
+    return [_Server(_node(named[1], _options(server)), text)] if named else server
 
 
-def _from_ssh(host: str, user: str | None, port: str | None) -> tuple[str, dict[str, str]]:
-    """Log in to a host with OpenSSH, and return its host name and the driver options for it.
+def _is_path(text: str) -> bool:
+    if "@" in text or "=" in text or text.startswith("ssh://"):
+        return False
+    return "/" in text or text.endswith(_INVENTORY_SUFFIXES)
 
-    OpenSSH checks the host key against the user's ``known_hosts``, and adds it if it is new. The
-    option ``-G`` prints the configuration of a host: https://man.openbsd.org/ssh#G
-    """
-    arguments = [*(["-p", port] if port else []), "--", f"{user}@{host}" if user else host]
-    options = _endpoint_options(_ssh(["-G"], arguments))
+
+def _node(name: str, options: dict[str, str]) -> DeclaredNode:
+    return DeclaredNode(name, 0, "static", options=options)
+
+
+def _options(server: Destination) -> dict[str, str]:
+    options = {"address": server.host, "user": server.user, "port": server.port}
+    return {name: str(value) for name, value in options.items() if value}
+
+
+def _visit(text: str, server: Destination) -> _Server:
+    """Log in to a server with the user's ssh, and name it after its host name."""
+    ssh = UserSsh(server.host, server)
+    contacts: list[host_keys.Contact] = []
 
     def run(command: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.CompletedProcess(command, 0, _ssh(_SSH_OPTIONS, arguments, command), "")
+        contacts.append(host_keys.first_contact(ssh, command, remember=True))
+        attempt = contacts[-1].attempt
+        assert attempt is not None
+        if attempt.is_logged_in:
+            return attempt.process
+        if password := _login_password():
+            return _run_with_password(ssh, contacts[-1].key, password, command)
+        raise ssh.no_login(attempt)
 
-    return requirements.describe(run, host, options["user"]), options
-
-
-def _endpoint_options(configuration: str) -> dict[str, str]:
-    pairs = [line.partition(" ")[::2] for line in configuration.splitlines()]
-    values: Mapping[str, str] = dict(pairs)
-    options = {"address": values["hostname"], "user": values["user"], "port": values["port"]}
-    if (jump := values.get("proxyjump", "none")) != "none":
-        options["jump"] = jump
-    own_keys = [
-        file
-        for setting, file in pairs
-        if setting == "identityfile"
-        and Path(file).name not in DEFAULT_KEYS
-        and Path(file).expanduser().is_file()
-    ]
-    if own_keys:
-        options["key"] = own_keys[0]
-    return options
+    host, user = str(server._replace(user=None)), ssh.settings()["user"][0]
+    name = requirements.describe(run, host, user, has_password=passwords.has_become_password())
+    contact = contacts[-1]
+    assert contact.attempt is not None
+    options = _options(server) | {"local-address": contact.attempt.local_address}
+    if contact.is_known:  # Only a key that the user's ssh trusts may replace a pinned one.
+        options["host-key"] = contact.key
+    return _Server(_node(name, options), text, contact.key)
 
 
-def _ssh(options: Sequence[str], destination: Sequence[str], *command: str) -> str:
-    host = destination[-1].rpartition("@")[2]
-    try:
-        process = subprocess.run(
-            ["ssh", *options, *destination, *command],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            errors="replace",
-            timeout=60,
-            check=False,
-        )
-    except FileNotFoundError:
-        raise UsageError("the program ssh is missing", hint=how_to_install("ssh")) from None
-    except subprocess.TimeoutExpired:
-        raise MachineError("the server did not answer within 60 seconds", host=host) from None
-    if process.returncode:
-        reason = (process.stderr.strip().splitlines() or [f"exit code {process.returncode}"])[-1]
-        raise MachineError(
-            f"cannot log in: {clean(reason)}",
-            host=host,
-            hint=f"make `ssh {shlex.join(arg for arg in destination if arg != '--')}` work without "
-            "a password",
-        )
-    return process.stdout
+def _login_password() -> str | None:
+    given = passwords.current()
+    values = (given.variables.get(name) for name in sorted(LOGIN_PASSWORDS))
+    return next((str(value) for value in values if value), None) or given.for_login("")
+
+
+def _run_with_password(
+    ssh: UserSsh, key: str, password: str, command: str
+) -> subprocess.CompletedProcess[str]:
+    """Run a command with Paramiko, because ssh takes passwords only from a terminal."""
+    from provision.transport.raw import run_raw
+    from provision.transport.ssh import SshConnection
+
+    endpoint = dataclasses.replace(ssh.endpoint(), host_keys=(key,))
+    with tempfile.TemporaryDirectory(prefix="provision-") as folder:
+        pinned = Path(folder, "known_hosts")
+        pinned.write_text(known_hosts_text({ssh.name: endpoint}))
+        login = dataclasses.replace(target(ssh.name, endpoint, pinned), password=password)
+        with closing(SshConnection(login)) as connection:
+            code, output, errors = run_raw(connection, login, command, None, TIMEOUT)
+    return subprocess.CompletedProcess(command, code, output, errors)
+
+
+def _refuse_duplicates(servers: Sequence[_Server]) -> None:
+    by_name: dict[str, _Server] = {}
+    host_names = set()
+    for server in servers:
+        first = by_name.setdefault(server.node.name, server)
+        if first is server:
+            continue
+        if not (first.key and server.key):
+            raise UsageError(
+                f"{first.argument} and {server.argument} both have the name {server.node.name}",
+                hint="leave one of them out, or give it another name",
+            )
+        addresses = {entry.node.options["local-address"] for entry in (first, server)}
+        if first.key == server.key and (len(addresses) == 1 or _is_same_boot(first, server)):
+            raise UsageError(
+                f"{first.argument} and {server.argument} are the same server, {server.node.name}",
+                hint="leave one of them out",
+            )
+        host_names.add(server.node.name)
+    if host_names:
+        raise requirements.duplicate_error(host_names)
+
+
+def _is_same_boot(*servers: _Server) -> bool:
+    """Distinguish one server with two addresses from clones that share a host key."""
+    answers = set()
+    for server in servers:
+        ssh = UserSsh(server.node.name, Destination.parse(server.argument))
+        command = "grep -H . /proc/sys/kernel/random/boot_id /proc/net/fib_trie"
+        output = host_keys.pinned_attempt(ssh, [server.key], command).process.stdout
+        answers.add(tuple(line for line in output.splitlines() if line.startswith("/proc/")))
+    return len(answers) == 1 and answers != {()}

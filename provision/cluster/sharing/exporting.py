@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
-from provision.cluster.declaration import Declaration, with_each_node
+from provision.cluster.declaration import Declaration
 from provision.cluster.grants import Grant, Grants
 from provision.cluster.machine.engine_options import VARIABLES
-from provision.cluster.sharing import sealed
+from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.origin import Origin
 from provision.errors import DataError, UsageError
 from provision.located import plain_yaml
@@ -91,24 +91,18 @@ def _portable_state(state: ClusterState, cluster: Cluster | None) -> ClusterStat
     machines = {
         name: dataclasses.replace(
             record,
-            spec=dataclasses.replace(record.spec, options=_without_key(record.spec.options)),
-            endpoint=dataclasses.replace(record.endpoint, key_file=key(record.endpoint)),
+            endpoint=dataclasses.replace(
+                routes.portable(name, record.endpoint), key_file=key(record.endpoint)
+            ),
         )
         for name, record in state.machines.items()
     }
-    return with_each_node(
-        dataclasses.replace(state, machines=machines),
-        lambda node: dataclasses.replace(node, options=_without_key(node.options)),
-    )
+    return routes.without_ssh_options(dataclasses.replace(state, machines=machines))
 
 
 def _has_own_key(endpoint: Endpoint, cluster: Cluster) -> bool:
     """Return whether a machine uses an SSH key other than the cluster's."""
     return endpoint.key_file != cluster.store.private_key
-
-
-def _without_key(options: Mapping[str, str]) -> dict[str, str]:
-    return {name: value for name, value in options.items() if name != "key"}
 
 
 def _all_files(cluster: Cluster) -> Iterator[tuple[str, str]]:
@@ -192,6 +186,7 @@ class Bundle:
                 tuple(map(str, document["ssh_keys"])),
             )
             Declaration.load(bundle.state.declaration)
+            state = routes.without_ssh_options(bundle.state)
         except (ValueError, KeyError, TypeError, AttributeError, UsageError) as error:
             raise DataError(f"the export is not valid: {error}") from None
         for path in bundle.files:
@@ -204,7 +199,7 @@ class Bundle:
                 _check_host_variables(path, text)
             else:
                 _refuse_template(path, text)
-        return bundle
+        return dataclasses.replace(bundle, state=state)
 
 
 def _check_secrets(text: str) -> None:

@@ -19,7 +19,7 @@ from provision.cluster.grants import Grants
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.cluster.project_links import linked
 from provision.cluster.sharing import origin as origins
-from provision.cluster.sharing import sealed
+from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.exporting import CLUSTER_KEY, Bundle
 from provision.cluster.sharing.ssh_keys import find_private_key
 from provision.errors import UsageError
@@ -39,12 +39,15 @@ class Imported:
     Parameters:
         keyless: machines for which the import has no SSH key, so that ssh selects one.
         people: the people with access to a cluster that was taken over.
+        without_proxy: servers that the exporter reaches with a ProxyCommand, which is not imported,
+            and for which this user's ssh has no proxy.
     """
 
     cluster: Cluster
     bundle: Bundle
     keyless: Sequence[str]
     people: Sequence[str] = ()
+    without_proxy: Sequence[str] = ()
 
 
 def import_cluster(
@@ -103,7 +106,9 @@ def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) 
         else:
             ssh_key = find_private_key(bundle.ssh_keys, Path.home() / ".ssh")
     state = _as_servers(bundle.state)
-    return _save(store, bundle, state, ssh_key, everywhere=bool(bundle.origin.person))
+    return _save(
+        store, bundle, state, ssh_key, everywhere=bool(bundle.origin.person), are_servers=True
+    )
 
 
 def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imported:
@@ -129,29 +134,46 @@ def _save(
     ssh_key: Path | None,
     *,
     everywhere: bool = False,
+    are_servers: bool = False,
 ) -> Imported:
     """Save the state with the paths of keys on this machine.
 
     Parameters:
         ssh_key: the key for machines that do not accept the cluster's key. None lets ssh choose.
         everywhere: use ``ssh_key`` for all machines.
+        are_servers: reach created machines with the user's ssh, too.
     """
 
-    def with_local_key(endpoint: Endpoint) -> Endpoint:
+    def local(name: str, endpoint: Endpoint) -> Endpoint:
         key = ssh_key if everywhere or endpoint.key_file is None else store.private_key
-        return dataclasses.replace(endpoint, key_file=key)
+        endpoint = dataclasses.replace(endpoint, key_file=key)
+        is_server = endpoint.destination or are_servers
+        return routes.for_this_user(name, endpoint) if is_server else endpoint
+
+    def with_local_way(node: DeclaredNode) -> DeclaredNode:
+        record = machines.get(node.name)
+        if record is None or not record.endpoint.destination:
+            return node
+        return dataclasses.replace(node, options=routes.options_for(record.endpoint, node.options))
 
     machines = {
-        name: dataclasses.replace(record, endpoint=with_local_key(record.endpoint))
+        name: dataclasses.replace(record, endpoint=local(name, record.endpoint))
         for name, record in state.machines.items()
     }
-    cluster = Cluster.from_state(store, dataclasses.replace(state, machines=machines))
+    local_state = with_each_node(dataclasses.replace(state, machines=machines), with_local_way)
+    cluster = Cluster.from_state(store, local_state)
     static_driver = StaticDriver()
     for name, record in machines.items():
         if ClusterMachine(cluster, name).driver == static_driver.name:
             static_driver.remember(cluster.spec, name, record.spec.index, record.endpoint)
     cluster.save()
-    return Imported(cluster, bundle, [n for n, r in machines.items() if not r.endpoint.key_file])
+    keyless = [name for name, record in machines.items() if not record.endpoint.key_file]
+    without_proxy = [
+        name
+        for name, record in machines.items()
+        if routes.lacks_proxy(state.machines[name].endpoint, record.endpoint)
+    ]
+    return Imported(cluster, bundle, keyless, without_proxy=without_proxy)
 
 
 def _as_servers(state: ClusterState) -> ClusterState:
@@ -159,7 +181,9 @@ def _as_servers(state: ClusterState) -> ClusterState:
 
     def as_server(node: DeclaredNode) -> DeclaredNode:
         options = _server_options(state.machines[node.name].endpoint)
-        return dataclasses.replace(node, driver=StaticDriver.name, options=options)
+        return dataclasses.replace(
+            node, driver=StaticDriver.name, options=options, inventory_variables=()
+        )
 
     servers = with_each_node(state, as_server)
     return dataclasses.replace(servers, driver=StaticDriver.name, driver_options={})
@@ -176,12 +200,10 @@ def _with_key(state: ClusterState, key: Path | None) -> ClusterState:
 
 
 def _server_options(endpoint: Endpoint) -> dict[str, str]:
-    return {
-        "address": endpoint.address,
-        "user": endpoint.user,
-        "port": str(endpoint.port),
-        "cluster-address": endpoint.cluster_address,
-    }
+    options = {"cluster-address": endpoint.cluster_address}
+    return options | (
+        {"listen-address": endpoint.listen_address} if endpoint.listen_address else {}
+    )
 
 
 def _refuse_overwrite(store: ClusterStore, bundle: Bundle, *, take_over: bool) -> None:

@@ -73,7 +73,7 @@ def test_up_changes_nothing_with_the_file_of_an_existing_cluster(
     create(project, shape)
     assert run(["init", "lab"]) == 0
     declared = read_project_file(project)
-    assert declared.servers == (("root@192.0.2.1:2222",) if SERVER in shape.named else ())
+    assert declared.servers == (("web=192.0.2.1:2222",) if SERVER in shape.named else ())
     # `up` would log in to the servers to read their names.
     declared = dataclasses.replace(declared, servers=())
     store = ClusterStore(project.parent / "state", "lab")
@@ -89,7 +89,7 @@ def test_machines_that_the_file_cannot_describe_are_named(
     )
     create(project, Shape(nodes=0, managers=1, named=(SERVER, database)))
     assert run(["init", "lab"]) == 0
-    assert read_project_file(project).servers == ("root@192.0.2.1:2222",)
+    assert read_project_file(project).servers == ("web=192.0.2.1:2222",)
     assert "but `provision up` keeps them: db\n" in capsys.readouterr().out
 
 

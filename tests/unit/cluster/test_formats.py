@@ -46,6 +46,8 @@ def assert_contains(new: Any, old: Any, path: str = "") -> None:
             assert_contains(new[key], value, f"{path}/{key}")
     elif path.endswith(".yml"):
         assert_contains(yaml.safe_load(new), yaml.safe_load(old), f"{path}:")
+    elif path.endswith("/ansible_ssh_common_args"):
+        assert old in new, path
     else:
         assert new == old, path
 
