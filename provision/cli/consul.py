@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -13,11 +15,26 @@ from provision.cli.operation import confirm, open_cluster, open_operation
 from provision.cli.output import table
 from provision.errors import UsageError
 
+if TYPE_CHECKING:
+    from provision.cluster.cluster import Cluster
+
 SHELLS = click.Choice(["bash", "zsh", "sh", "fish", "powershell", "cmd"])
 
 management_option = click.option(
     "--management", is_flag=True, help="Use the management token, which can change ACLs."
 )
+close_option = click.option(
+    "--close", is_flag=True, help="Close the background tunnel instead; without a name, all."
+)
+
+
+def close_tunnels(clusters: Sequence[Cluster], node: str | None, port: int) -> None:
+    """Close background tunnels. Report on stderr, because a shell evaluates the output."""
+    from provision.cluster import tunnels
+
+    closed = [name for cluster in clusters for name in tunnels.close(cluster.store, node, port)]
+    lines = [f"closed the tunnel to {name}" for name in closed]
+    click.echo("\n".join(lines) or "no tunnel is open", err=True)
 
 
 class ConsulGroup(CommandGroup):
@@ -79,6 +96,7 @@ def run(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
 @click.option("-u", "--unset", is_flag=True, help="Unset the variables instead.")
 @management_option
 @click.option("--token", is_flag=True, help="Print the token instead of the path of its file.")
+@close_option
 @common_options
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @click.pass_context
@@ -90,10 +108,13 @@ def env(
     unset: bool,
     management: bool,
     token: bool,
+    close: bool = False,
 ) -> None:
     """Print environment variables that point `consul` at the cluster.
 
-    NODE is the name or number of a Consul server, by default the first.
+    NODE is the name or number of a Consul server, by default the first. If this machine cannot
+    reach its port, the address is that of an SSH tunnel that stays open in the background. Run the
+    command again to reopen it.
 
     \b
     Examples:
@@ -102,7 +123,13 @@ def env(
     """
     from provision.cluster.consul import access
     from provision.cluster.machine import shell_env
+    from provision.machines.driver import CONSUL_PORT
 
+    if close:
+        cluster = open_cluster(ctx)
+        close_tunnels([cluster], cluster.node(node).name if node else None, CONSUL_PORT)
+        if not unset:
+            return
     shell = shell or shell_env.this_shell()
     repeat = f"provision --cluster {settings(ctx).cluster} consul env"
     if unset:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision import hostport
 from provision.cli.context import common_options
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import confirm, open_cluster
@@ -156,12 +158,14 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
         return
     endpoint = cluster.endpoints[node]
     port = 8080 if name == "web" else 80
-    address = f"{endpoint.address}:{port}"
+    address = hostport.join(endpoint.address, port)
     commands = []
-    if endpoint.published:
+    if endpoint.published or endpoint.proxy:
         address = "127.0.0.1:8080"
-        target = f"{endpoint.cluster_address}:{port}"
-        tunnel = f"ssh -F {cluster.store.ssh_config} -N -L {address}:{target} {node}"
+        forward = shlex.quote(f"{address}:{hostport.join(endpoint.cluster_address, port)}")
+        tunnel = f"ssh -F {cluster.store.ssh_config} -N -L {forward} {node}"
+        if endpoint.proxy:
+            tunnel = f"provision --cluster {cluster.name} ssh -L {forward} {node} -N"
         commands.append((tunnel, "open a tunnel, because this machine cannot reach the nodes"))
     commands.append((f"curl http://{address}/cgi-bin/who", "show which task answers"))
     if name == "web":

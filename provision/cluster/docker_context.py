@@ -8,10 +8,11 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, node_ports, tunnels
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import MachineError, UsageError
 from provision.machines.docker.engine import NODE_CONTEXT
+from provision.machines.driver import ENGINE_PORT
 from provision.machines.installing import how_to_install
 
 _TIMEOUT = 30
@@ -28,14 +29,16 @@ def make_context(machine: ClusterMachine) -> str:
 
     Raises:
         UsageError: this machine has no docker client, or there are no valid certificates.
-        MachineError: the docker client failed.
+        MachineError: the docker client failed, or the tunnel cannot be opened.
+        Unreachable: the Engine needs a tunnel, and the login failed.
     """
     if shutil.which("docker") is None:
         raise UsageError("this machine has no docker client", hint=how_to_install("docker-cli"))
     files = docker_tls.client_files(machine.cluster, machine.name)
     name = context_name(machine)
+    address = node_ports.to_print(machine.cluster, machine.name, ENGINE_PORT)
     endpoint = (
-        f"host={machine.endpoint.engine_url},ca={files.authority[0]},"
+        f"host={node_ports.engine_url(address)},ca={files.authority[0]},"
         f"cert={files.client[0]},key={files.client[1]}"
     )
     verb = "update" if _docker("inspect", name).returncode == 0 else "create"
@@ -49,7 +52,8 @@ def make_context(machine: ClusterMachine) -> str:
 
 
 def remove_context(machine: ClusterMachine) -> None:
-    """Remove the context of a machine, if there is one."""
+    """Remove the context of a machine that leaves its cluster, and close its tunnels."""
+    tunnels.forget(machine.cluster.store, machine.name)
     name = context_name(machine)
     # The client stores each context under the hash of its name.
     configuration = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker")

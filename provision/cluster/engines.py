@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import http.client
 import shlex
-import shutil
 import socket
-import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.agent.tls import Tls
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, node_ports, node_ssh
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, TaskFailed, Unreachable, UsageError
 from provision.machines.driver import ENGINE_PORT
@@ -48,6 +46,7 @@ while True:
     while data:
         data = data[os.write(1, data):]
 """
+_BRIDGE_COMMAND = shlex.join(["python3", "-S", "-E", "-c", _BRIDGE_SCRIPT])
 
 
 @contextmanager
@@ -69,10 +68,13 @@ def engine_errors(host: str | None = None) -> Iterator[None]:
 def engine_of(cluster: Cluster, node: str) -> Engine:
     """Return a client of a node's Engine, after checking that the Engine answers.
 
+    The client uses TLS, directly or through a tunnel. Failing that, it uses the Engine's socket.
+
     Raises:
-        Unreachable: the Engine answers neither over TLS nor through SSH.
+        Unreachable: the login failed, or the Engine answers neither over TLS nor through SSH.
     """
     reasons = []
+    hint = None
     for connect in (_over_tls, _over_ssh):
         try:
             engine = connect(cluster, node)
@@ -80,10 +82,11 @@ def engine_of(cluster: Cluster, node: str) -> Engine:
                 return engine
         except (ModuleFailed, MachineError, UsageError) as error:
             reasons.append(error.message)
+            hint = error.hint if isinstance(error, node_ssh.RootRefused) else None
     raise Unreachable(
         f"its Docker Engine does not answer: {'; '.join(reasons)}",
         host=node,
-        hint="run `provision status` to see the state of each node",
+        hint=hint or "run `provision status` to see the state of each node",
     )
 
 
@@ -95,6 +98,7 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
         MachineError: no manager answers.
     """
     reasons = []
+    hints = []
     for node in sorted(cluster.nodes, key=lambda node: node.swarm != "manager"):
         try:
             engine = engine_of(cluster, node.name)
@@ -102,6 +106,7 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
                 swarm = engine.get("/info").get("Swarm") or {}
         except (Unreachable, TaskFailed) as error:
             reasons.append(f"{node.name}: {error.message}")
+            hints.append(error.hint)
             continue
         if swarm.get("LocalNodeState") == "active" and swarm.get("ControlAvailable"):
             return node.name, engine
@@ -110,9 +115,12 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
             role = "a worker" if state == "active" else f"in state '{state}'"
             reasons.append(f"{node.name}: {role} {swarm.get('Error') or ''}".strip())
     cluster.require_machines()
+    # `bootstrap` cannot help if no Engine answers.
+    no_engine_hint = hints[0] if hints and len(hints) == len(cluster.nodes) else None
     raise MachineError(
         f"no manager of cluster '{cluster.name}' answers: {'; '.join(reasons)}",
-        hint="run `provision bootstrap swarm` to form the swarm, or `provision status` to see why",
+        hint=no_engine_hint
+        or "run `provision bootstrap swarm` to form the swarm, or `provision status` to see why",
     )
 
 
@@ -124,9 +132,10 @@ def get_over_tls(
     Raises:
         UsageError: there are no valid client certificates.
         MachineError: the Engine does not answer, or refuses the request.
+        Unreachable: the Engine needs a tunnel, and the login failed.
     """
     try:
-        return dict(_tls_engine(cluster, node, timeout).get(path))
+        return dict(_tls_engine(cluster, node, timeout, timeout).get(path))
     except ModuleFailed as failure:
         raise MachineError(
             failure.message,
@@ -135,15 +144,20 @@ def get_over_tls(
         ) from failure
 
 
-def _tls_engine(cluster: Cluster, node: str, timeout: float) -> Engine:
+def _tls_engine(
+    cluster: Cluster, node: str, timeout: float, login_timeout: float | None = None
+) -> Engine:
     files = docker_tls.client_files(cluster, node)
     certificate, key = map(str, files.client)
     tls_settings = Tls(True, str(files.authority[0]), certificate, key)
-    return Engine(cluster.endpoints[node].engine_url, timeout, tls=tls_settings)
+    address = node_ports.for_this_command(cluster, node, ENGINE_PORT, login_timeout)
+    return Engine(node_ports.engine_url(address), timeout, tls=tls_settings)
 
 
 def _over_tls(cluster: Cluster, node: str) -> Engine:
     engine = _tls_engine(cluster, node, TIMEOUT)
+    if node_ssh.is_server(cluster, node):  # Its address has been tried already.
+        return engine
     address, port = cluster.endpoints[node].at(ENGINE_PORT)
     if (address, port) in _filtered:
         raise MachineError(f"port {port} of {address} did not answer before")
@@ -157,29 +171,40 @@ def _over_tls(cluster: Cluster, node: str) -> Engine:
 
 
 def _over_ssh(cluster: Cluster, node: str) -> Engine:
-    client = shutil.which("ssh")
-    if client is None:
-        raise UsageError("there is no ssh client on this machine")
-    bridge = ["python3", "-S", "-E", "-c", _BRIDGE_SCRIPT]
-    if cluster.endpoints[node].user != "root":
-        bridge = ["sudo", "-n", *bridge]
-    command = [client, "-F", str(cluster.store.ssh_config), "-o", "BatchMode=yes", node]
-    command.append(shlex.join(bridge))
+    if node_ssh.is_server(cluster, node) and cluster.endpoints[node].user != "root":
+        node_ssh.stream(cluster, node, "true", root=True)  # This explains a refusal of sudo.
+    bridge, preamble = node_ssh.as_root(cluster, node, _BRIDGE_COMMAND)
+
+    def start(stream: socket.socket) -> None:
+        # The program ends when the connection is closed.
+        descriptor = stream.fileno()
+        node_ssh.start(cluster, node, node_ssh.marked(bridge), stdin=descriptor, stdout=descriptor)
+
     return Engine(
-        f"ssh://{node}", TIMEOUT, connector=lambda timeout: _PipeConnection(command, timeout)
+        f"ssh://{node}",
+        TIMEOUT,
+        connector=lambda timeout: _PipeConnection(start, preamble, timeout),
     )
 
 
 class _PipeConnection(http.client.HTTPConnection):
-    """An HTTP connection through the standard input and output of a program."""
+    """An HTTP connection through the standard input and output of a program.
 
-    def __init__(self, command: list[str], timeout: float | None) -> None:
+    Parameters:
+        start: starts the program with the other end of the connection.
+        preamble: the input that the program needs before the first request.
+    """
+
+    def __init__(
+        self, start: Callable[[socket.socket], None], preamble: bytes, timeout: float | None
+    ) -> None:
         super().__init__("localhost", timeout=timeout)
-        self._command = command
+        self._start, self._preamble = start, preamble
 
     def connect(self) -> None:
         self.sock, other_end = socket.socketpair()
         self.sock.settimeout(self.timeout)
+        self.sock.sendall(self._preamble)
         with other_end:
-            # The program ends when this connection is closed.
-            subprocess.Popen(self._command, stdin=other_end.fileno(), stdout=other_end.fileno())
+            self._start(other_end)
+        node_ssh.skip_login_output(self.sock.recv)

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import subprocess
 from collections.abc import Sequence
 
-from provision.cluster.machine.transfer import program
+from provision import hostport
+from provision.cluster import node_ports, node_ssh
 from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.tunnels import PortClosed
 from provision.errors import MachineError, ProvisionError, Unreachable
 from provision.machines.driver import ENGINE_PORT, MachineState
 from provision.machines.ssh_greeting import ssh_problem
 
 LOG_LINES = 10
 """The number of lines from a machine's log in error messages."""
-
-_NO_CONNECTION = 255
-"""The exit code of ssh and scp if the connection failed. See ssh(1)."""
 
 _TIMEOUT = 3.0
 """Seconds to wait for a connection to a Docker Engine."""
@@ -37,12 +37,14 @@ def connection_error(lookup: ClusterMachine) -> Unreachable | None:
     if machine.state is MachineState.STOPPED:
         detail = f" ({machine.detail})" if machine.detail else ""
         return Unreachable(f"{name} is stopped{detail}", host=name, hint=start_hint)
-    problem = None if endpoint.jump_hosts else ssh_problem(endpoint.address, endpoint.port)
+    if node_ssh.is_server(lookup.cluster, name):
+        return None  # ssh says why, and provision can neither start a server nor read its log.
+    problem = ssh_problem(endpoint.address, endpoint.port)
     if problem is None and machine.state is MachineState.RUNNING:
         return None
     reason = problem or machine.detail
     return Unreachable(
-        f"no SSH server answers at {endpoint.address}:{endpoint.port}: {reason}",
+        f"no SSH server answers at {hostport.join(endpoint.address, endpoint.port)}: {reason}",
         host=name,
         hint=f"fix the cause, then {start_hint}; last log lines:\n{last_log_lines(lookup)}",
     )
@@ -62,8 +64,11 @@ def run(machines: Sequence[ClusterMachine], command: Sequence[str]) -> int:
     Raises:
         Unreachable: the connection failed for a known reason.
     """
-    code = subprocess.run(command, check=False).returncode
-    if code == _NO_CONNECTION:
+    environment = dict(os.environ)
+    for machine in machines:
+        environment |= node_ssh.password_variables(machine.cluster, machine.name)
+    code = subprocess.run(command, env=environment, check=False).returncode
+    if code == node_ssh.NO_CONNECTION:
         for machine in machines:
             if problem := connection_error(machine):
                 raise problem
@@ -80,26 +85,37 @@ def shell(machine: ClusterMachine, options: Sequence[str], arguments: Sequence[s
         UsageError: this machine has no ssh client.
         Unreachable: the connection failed for a known reason.
     """
-    client = program("ssh", "ssh")
-    config = str(machine.cluster.store.ssh_config)
-    return run([machine], [client, "-F", config, *options, machine.name, *arguments])
+    interactive = ("-o", "RequestTTY=auto", "-o", "ClearAllForwardings=no")
+    login = node_ssh.command(machine.cluster, machine.name, *options, *interactive)
+    return run([machine], [*login, *arguments])
 
 
 def require_engine(machine: ClusterMachine) -> None:
-    """Check that a machine's Docker Engine accepts connections.
+    """Check that a machine's Docker Engine accepts connections, through a tunnel if it needs one.
 
     Raises:
         Unreachable: the machine does not answer.
         MachineError: the machine answers, but its Engine does not.
     """
-    address, port = machine.endpoint.at(ENGINE_PORT)
+    name = machine.name
+    hint = (
+        f"run `provision machine provision {name}` to set it up again, or "
+        f"`provision machine ssh {name} journalctl -u docker -n 20` to read its log"
+    )
     try:
-        socket.create_connection((address, port), timeout=_TIMEOUT).close()
+        address = node_ports.for_other_programs(machine.cluster, name, ENGINE_PORT)
+    except PortClosed as error:
+        raise MachineError(
+            f"no Docker Engine answers: {error.message}", host=name, hint=hint
+        ) from None
+    if node_ssh.is_server(machine.cluster, name):
+        return
+    try:
+        socket.create_connection(address, timeout=_TIMEOUT).close()
     except OSError as error:
         problem = connection_error(machine)
         raise problem or MachineError(
-            f"no Docker Engine answers at {address}:{port}: {error.strerror or error}",
-            host=machine.name,
-            hint=f"run `provision machine provision {machine.name}` to set it up again, or "
-            f"`provision machine ssh {machine.name} journalctl -u docker -n 20` to read its log",
+            f"no Docker Engine answers at {hostport.join(*address)}: {error.strerror or error}",
+            host=name,
+            hint=hint,
         ) from None

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import shlex
-import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from provision.cli.consul import SHELLS
-from provision.cli.context import common_options, complete_nodes
+from provision.cli.consul import SHELLS, close_option, close_tunnels
+from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.machine import find_machine, name_argument
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.cluster.cluster import Cluster
     from provision.cluster.machine_lookup import ClusterMachine
 
 
@@ -86,6 +86,7 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     users can write to the folder.
     """
     from provision.cluster.machine.transfer import mount_command, remote, unmount_command
+    from provision.cluster.reach import run
 
     remote_path = remote(source)
     if remote_path is None:
@@ -96,10 +97,9 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     name, path = remote_path
     machine = find_machine(ctx, name)
     local_folder = Path(folder or path)
-    command = (
-        unmount_command(local_folder) if unmount else mount_command(machine, path, local_folder)
-    )
-    return subprocess.run(command, check=False).returncode
+    if unmount:
+        return run([], unmount_command(local_folder))
+    return run([machine], mount_command(machine, path, local_folder))
 
 
 @click.command("env")
@@ -107,6 +107,7 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
 @click.option("-u", "--unset", is_flag=True, help="Unset the variables instead.")
 @click.option("--no-proxy", is_flag=True, help="Add the machine to NO_PROXY.")
 @click.option("--context", is_flag=True, help="Create a Docker context, and select it.")
+@close_option
 @name_argument
 @common_options
 @click.pass_context
@@ -118,17 +119,29 @@ def env(
     unset: bool,
     no_proxy: bool,
     context: bool,
+    close: bool = False,
 ) -> None:
     """Print environment variables that point `docker` at a machine.
+
+    If this machine cannot reach the Engine's port, for example behind a jump host, the address is
+    that of an SSH tunnel that stays open in the background. Run the command again to reopen it.
 
     \b
     Examples:
       eval "$(provision env swarm-node-1)"
       docker info
+      eval "$(provision env --unset --close)"
     """
     from provision.cluster.machine import shell_env
     from provision.cluster.reach import require_engine
+    from provision.machines.driver import ENGINE_PORT
 
+    if close:
+        machine = find_machine(ctx, name) if name else None
+        clusters = [machine.cluster] if machine else _selected_clusters(ctx)
+        close_tunnels(clusters, machine.name if machine else None, ENGINE_PORT)
+        if not unset:
+            return
     shell = shell or shell_env.this_shell()
     command_line = f"provision env {'--context ' if context else ''}"
     if unset:
@@ -147,11 +160,20 @@ def env(
         machine = find_machine(ctx, name)
         require_engine(machine)
         values = shell_env.variables(machine)
-        values |= shell_env.without_proxy(machine.endpoint.engine_url, always=no_proxy)
+        values |= shell_env.without_proxy(values["DOCKER_HOST"], always=no_proxy)
         lines = shell_env.set_lines(shell, values)
         command_line += machine.name
     for line in [*lines, shell_env.usage(shell, command_line)]:
         click.echo(line)
+
+
+def _selected_clusters(ctx: click.Context) -> list[Cluster]:
+    """Return the cluster of --cluster, or else all clusters."""
+    from provision.cluster.machine_lookup import all_machines, by_cluster
+
+    common = settings(ctx)
+    machines = all_machines(common.workspace, common.cluster if common.named else None)
+    return [group[0].cluster for group in by_cluster(machines)]
 
 
 @click.command("config")
@@ -166,11 +188,13 @@ def config(ctx: click.Context, /, name: str | None) -> None:
       docker $(provision machine config swarm-node-1) ps
     """
     from provision.cluster import docker_tls
+    from provision.cluster.machine.shell_env import engine_url
 
     machine = find_machine(ctx, name)
     files = docker_tls.client_files(machine.cluster, machine.name)
+    url = engine_url(machine)
     click.echo("--tlsverify")
     click.echo(f"--tlscacert={shlex.quote(str(files.authority[0]))}")
     click.echo(f"--tlscert={shlex.quote(str(files.client[0]))}")
     click.echo(f"--tlskey={shlex.quote(str(files.client[1]))}")
-    click.echo(f"-H={machine.endpoint.engine_url}")
+    click.echo(f"-H={url}")

@@ -116,8 +116,13 @@ def ip(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @common_options
 @click.pass_context
 def url(ctx: click.Context, /, name: str | None, timeout: float | None) -> None:
-    """Print the URL of a machine's Docker Engine, for use in DOCKER_HOST."""
-    click.echo(find_machine(ctx, name).endpoint.engine_url)
+    """Print the URL of a machine's Docker Engine, for use in DOCKER_HOST.
+
+    If this machine cannot reach the Engine's port, the URL is that of a background tunnel.
+    """
+    from provision.cluster.machine.shell_env import engine_url
+
+    click.echo(engine_url(find_machine(ctx, name)))
 
 
 @click.command("active")

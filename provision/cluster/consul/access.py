@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import shlex
 import shutil
-import socket
 import subprocess
-import threading
-import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
+from provision import hostport
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import Node
+from provision.cluster import node_ports, node_ssh, tunnels
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul_tls import files_of
-from provision.errors import MachineError, UsageError
+from provision.errors import UsageError
 from provision.machines.driver import CONSUL_PORT
 from provision.machines.installing import how_to_install
 
@@ -61,12 +60,15 @@ def variables(
 ) -> dict[str, str]:
     """Return the environment variables for consul and similar programs.
 
+    If this machine cannot reach the server's port, the address is that of a background tunnel.
+
     Parameters:
         node: the name or number of the server. The default is the first server.
         inline: include the token itself, for programs that do not read CONSUL_HTTP_TOKEN_FILE.
 
     Raises:
         UsageError: the server does not exist, or Consul listens only on the loopback interface.
+        Unreachable, MachineError: the tunnel cannot be opened.
     """
     consul = _require_tokens(cluster)
     server = find(cluster, node)
@@ -77,9 +79,9 @@ def variables(
             hint=f"use one of: {', '.join(n.name for n in cluster.nodes if n.consul == 'server')}",
         )
     files = files_of(cluster.store)
-    address, port = cluster.endpoints[server.name].at(CONSUL_PORT)
+    address = node_ports.to_print(cluster, server.name, CONSUL_PORT)
     values = {
-        "CONSUL_HTTP_ADDR": f"https://{address}:{port}",
+        "CONSUL_HTTP_ADDR": f"https://{hostport.join(*address)}",
         "CONSUL_CACERT": str(files.authority[0]),
         "CONSUL_CLIENT_CERT": str(files.client[0]),
         "CONSUL_CLIENT_KEY": str(files.client[1]),
@@ -110,23 +112,9 @@ def run_consul(
     target = find(cluster, node)
     script = 'exec consul "$@"' if consul is None else _WITH_TOKEN
     remote_command = shlex.join(["sh", "-c", script, "consul", *arguments])
-    client = subprocess.Popen([*ssh(cluster), target.name, remote_command], stdin=subprocess.PIPE)
-    assert client.stdin is not None
-    pipe = client.stdin
-
-    def feed() -> None:
-        with suppress(BrokenPipeError):
-            if consul is not None:
-                pipe.write(token(consul, management=management).encode() + b"\n")
-                pipe.flush()
-            # Read without a buffer, because Python aborts at exit if this thread holds its lock.
-            while stdin is not None and (chunk := getattr(stdin, "raw", stdin).read(65536)):
-                pipe.write(chunk)
-                pipe.flush()
-            pipe.close()
-
-    # Write in the background, because the caller may never close the standard input.
-    threading.Thread(target=feed, daemon=True).start()
+    client = node_ssh.start(cluster, target.name, remote_command, stdin=subprocess.PIPE)
+    preamble = "" if consul is None else token(consul, management=management) + "\n"
+    node_ssh.feed(client, preamble.encode(), stdin)
     return client.wait()
 
 
@@ -146,6 +134,8 @@ def find(cluster: Cluster, node: str | None) -> Node:
 
 def ssh(cluster: Cluster) -> list[str]:
     """Return the beginning of an ssh command line, to which the node's name can be appended.
+
+    It uses the cluster's ``ssh_config``. ``node_ssh.command`` uses the user's current settings.
 
     Raises:
         UsageError: this machine has no ssh client.
@@ -184,35 +174,13 @@ def tunnel(
 
     Raises:
         UsageError: the port is in use, or the node does not exist.
-        MachineError: the node cannot be reached.
+        Unreachable: the login failed.
+        MachineError: the node does not forward connections, or nothing listens at its port.
     """
     target = find(cluster, node)
-    local_port = port or _free_port(remote)
-    if port and _free_port(port) != port:
+    if port and tunnels.free_port(port) != port:
         raise UsageError(
             f"port {port} of this machine is in use", hint="choose another one with --port"
         )
-    forward = f"127.0.0.1:{local_port}:127.0.0.1:{remote}"
-    command = [*ssh(cluster), "-N", "-o", "ExitOnForwardFailure=yes", "-L", forward, target.name]
-    client = subprocess.Popen(command, stdin=subprocess.DEVNULL)
-    try:
-        while _free_port(local_port) == local_port:
-            if client.poll() is not None:
-                raise MachineError("the tunnel cannot be opened", host=target.name)
-            time.sleep(0.05)
-        yield local_port, client
-    finally:
-        # terminate() is not reliable: OpenSSH 9.2 can miss its signal, and then waits forever.
-        client.kill()
-        client.wait()
-
-
-def _free_port(preferred: int) -> int:
-    """Return the preferred port, or another free one if it is in use."""
-    with socket.socket() as listener:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            listener.bind(("127.0.0.1", preferred))
-        except OSError:
-            listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
+    with tunnels.temporary(cluster, target.name, remote, port or remote) as (opened, client):
+        yield opened.port, client

@@ -6,15 +6,16 @@ https://developer.hashicorp.com/consul/api-docs/snapshot
 from __future__ import annotations
 
 import shlex
-import subprocess
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
+from provision import hostport
 from provision.access.view import Node
+from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
-from provision.cluster.consul.access import find, ssh
+from provision.cluster.consul.access import find
 from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
@@ -164,7 +165,7 @@ def _create_management_token(operation: ConsulOperation, server: Node) -> None:
         )
     address = consul_api.json(view, server, "/v1/status/leader", action="ask for the Consul leader")
     for candidate in view.servers:
-        if f"{candidate.address}:8300" == address:
+        if hostport.join(candidate.address, 8300) == address:
             operation.run(candidate, "systemctl restart consul")
     if not any(_knows_token(operation, server) for _ in attempts(SETTLE_TIMEOUT)):
         raise MachineError(
@@ -182,14 +183,5 @@ def _run(
     cluster: Cluster, node: Node, script: str, stdin: bytes, *, stdout: IO[bytes] | None = None
 ) -> bytes:
     """Run a script on a node with OpenSSH, which supports input of any size."""
-    process = subprocess.run(
-        [*ssh(cluster), node.name, f"sh -ec '{script}'"],
-        input=stdin,
-        stdout=subprocess.PIPE if stdout is None else stdout,
-        stderr=subprocess.PIPE,
-        check=False,
-    )
-    if process.returncode:
-        message = (process.stderr or process.stdout or b"").decode(errors="replace").strip()
-        raise MachineError(message or f"exit code {process.returncode}", host=node.name)
-    return process.stdout or b""
+    remote = shlex.join(["sh", "-ec", script])
+    return node_ssh.stream(cluster, node.name, remote, stdin=stdin, stdout=stdout)

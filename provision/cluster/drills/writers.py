@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
-from provision.cluster.consul.access import ssh
 from provision.cluster.drills.drill import DrillRun
 from provision.verify.checks import consul_api
 
@@ -152,16 +152,19 @@ class KvWriter:
         self._began = time.monotonic()
         self._last_write: float | None = None
         token = cluster.consul.operator if cluster.consul else ""
-        self._client = subprocess.Popen(
-            [*ssh(cluster), node.name, "python3 -"],
+        self._client = node_ssh.start(
+            cluster,
+            node.name,
+            node_ssh.marked("python3 -"),
+            "-oServerAliveInterval=0",  # The connection has to outlast a fault of the node.
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
-            text=True,
         )
         assert self._client.stdin is not None
         # Pass the program through the standard input, so that no command line shows its token.
-        self._client.stdin.write(_PROGRAM.format(prefix=self._prefix, token=token, pause=pause))
+        program = _PROGRAM.format(prefix=self._prefix, token=token, pause=pause)
+        self._client.stdin.write(program.encode())
         self._client.stdin.close()
         self._reader = threading.Thread(target=self._read_output, daemon=True)
         self._reader.start()
@@ -183,7 +186,7 @@ class KvWriter:
 
     def stop(self) -> WriterResult:
         """Stop writing and return the result. This may be called several times."""
-        self._client.kill()  # OpenSSH 9.2 can miss SIGTERM, see `tunnel`.
+        self._client.kill()  # OpenSSH 9.2 can miss SIGTERM.
         self._client.wait()
         self._reader.join()
         if self._last_write is not None:
@@ -218,9 +221,10 @@ class KvWriter:
 
     def _read_output(self) -> None:
         assert self._client.stdout is not None
+        node_ssh.skip_login_output(self._client.stdout.read)
         for line in self._client.stdout:
             status, number, _ = line.split()
-            if status != "ok":
+            if status != b"ok":
                 self._failed += 1
                 continue
             now = time.monotonic()

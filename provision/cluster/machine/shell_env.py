@@ -8,16 +8,20 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, node_ports
 from provision.cluster.machine_lookup import ClusterMachine
+from provision.machines.driver import ENGINE_PORT
 from provision.machines.proxies import download_proxies
 
 VARIABLES = ("DOCKER_TLS_VERIFY", "DOCKER_HOST", "DOCKER_CERT_PATH", "DOCKER_MACHINE_NAME")
 SHELLS = ("bash", "zsh", "sh", "fish", "powershell", "cmd")
 
 
-def variables(machine: ClusterMachine) -> dict[str, str]:
+def variables(machine: ClusterMachine, url: str | None = None) -> dict[str, str]:
     """Return the environment variables for Docker's client.
+
+    Parameters:
+        url: the URL of the Engine. The default is the result of ``engine_url``.
 
     Raises:
         UsageError: the certificates are missing, expired, or not for the machine's address.
@@ -25,10 +29,19 @@ def variables(machine: ClusterMachine) -> dict[str, str]:
     files = docker_tls.client_files(machine.cluster, machine.name)
     return {
         "DOCKER_TLS_VERIFY": "1",
-        "DOCKER_HOST": machine.endpoint.engine_url,
+        "DOCKER_HOST": url or engine_url(machine),
         "DOCKER_CERT_PATH": str(files.directory),
         "DOCKER_MACHINE_NAME": machine.name,
     }
+
+
+def engine_url(machine: ClusterMachine) -> str:
+    """Return the URL of a machine's Engine. Open a background tunnel if the Engine needs one.
+
+    Raises:
+        Unreachable, MachineError: the tunnel cannot be opened.
+    """
+    return node_ports.engine_url(node_ports.to_print(machine.cluster, machine.name, ENGINE_PORT))
 
 
 def without_proxy(url: str, *, always: bool = False) -> dict[str, str]:

@@ -6,17 +6,33 @@ import platform
 import re
 import shlex
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from provision import whole_file
+from provision.cluster import node_ssh
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import UsageError
 from provision.machines.installing import how_to_install
 
 # As with scp, a colon after a slash belongs to a local path.
 _REMOTE = re.compile(r"(?:(?P<user>[^@/:]+)@)?(?P<machine>[^/:@]+):(?P<path>.*)", re.DOTALL)
+
+_REMOTE_SHELL = """#!/bin/sh
+found= previous=
+for word; do
+    shift
+    [ "$previous" = -l ] && skip=yes || skip=$found
+    case $skip,$word in
+    ,--) ;;
+{cases}
+    *) set -- "$@" "$word";;
+    esac
+    previous=$word
+done
+exec {client} "$@"
+"""
 
 Find = Callable[[str], ClusterMachine]
 
@@ -43,16 +59,15 @@ def copy_command(
             hint="write the path as MACHINE:PATH, for example `provision scp FILE "
             "swarm-node-1:/tmp/`",
         )
-    with _configuration(machines) as config:
-        if delta:
-            if len(machines) == 2:
-                raise UsageError("rsync does not copy between two machines", hint="omit -d")
-            shell = f"{program('ssh', 'ssh')} -F {shlex.quote(str(config))}"
-            command = [program("rsync", "rsync"), "-e", shell, "--progress"]
-        else:
-            command = [program("scp", "ssh"), "-F", str(config), "-3"]
-        command += [*(["-r"] if recursive else []), *(["-q"] if quiet else [])]
-        yield [*command, "--", *paths]
+    if delta and len(machines) == 2:
+        raise UsageError("rsync does not copy between two machines", hint="omit -d")
+    client = program("rsync", "rsync") if delta else program("scp", "ssh")
+    shell = str(_remote_shell(machines))
+    command = (
+        [client, "-e", shlex.quote(shell), "--progress"] if delta else [client, "-S", shell, "-3"]
+    )
+    command += [*(["-r"] if recursive else []), *(["-q"] if quiet else [])]
+    yield [*command, "--", *paths]
 
 
 def mount_command(machine: ClusterMachine, path: str, folder: Path) -> list[str]:
@@ -64,8 +79,10 @@ def mount_command(machine: ClusterMachine, path: str, folder: Path) -> list[str]
     sshfs = program("sshfs", "sshfs")
     if not folder.is_dir():
         raise UsageError(f"the folder {folder} does not exist", hint=f"run `mkdir -p {folder}`")
-    config = str(machine.cluster.store.ssh_config)
-    return [sshfs, "-F", config, f"{machine.name}:{path}", str(folder.absolute())]
+    # sshfs splits this value at spaces, and the list of options at commas.
+    shell = re.sub(r"[\\ ]", r"\\\g<0>", str(_remote_shell([machine])))
+    option = "ssh_command=" + re.sub(r"[\\,]", r"\\\g<0>", shell)
+    return [sshfs, "-o", option, f"{machine.name}:{path}", str(folder.absolute())]
 
 
 def unmount_command(folder: Path) -> list[str]:
@@ -107,14 +124,20 @@ def _full_path(find: Find, text: str, machines: list[ClusterMachine]) -> str:
     return f"{user}{machine.name}:{match['path']}"
 
 
-@contextmanager
-def _configuration(machines: Sequence[ClusterMachine]) -> Iterator[Path]:
-    """Create an ssh configuration that contains all machines."""
-    configs = list(dict.fromkeys(machine.cluster.store.ssh_config for machine in machines))
-    if len(configs) == 1:
-        yield configs[0]
-        return
-    with tempfile.NamedTemporaryFile("w", prefix="provision-ssh-", suffix=".conf") as file:
-        file.writelines(f'Include "{config}"\n' for config in configs)
-        file.flush()
-        yield Path(file.name)
+def _remote_shell(machines: Sequence[ClusterMachine]) -> Path:
+    """Write a program that scp, rsync and sshfs run instead of ssh, and return its path.
+
+    It replaces the name of a machine with the machine's options and destination, which the programs
+    could not pass for two machines. It is not a temporary file, because /tmp may be noexec.
+    """
+    logins = {machine.name: node_ssh.command(machine.cluster, machine.name) for machine in machines}
+    cases = "\n".join(
+        f'    ,{shlex.quote(name)}) found=yes; set -- "$@" {shlex.join(login[1:])};;'
+        for name, login in logins.items()
+    )
+    folder = machines[0].cluster.store.directory / "remote-shells"
+    folder.mkdir(mode=0o700, exist_ok=True)
+    file = folder / "+".join(logins)
+    client = shlex.quote(logins[machines[0].name][0])
+    whole_file.write(file, _REMOTE_SHELL.format(cases=cases, client=client), mode=0o700)
+    return file

@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import docker_tls
+from provision.cluster import docker_tls, node_ports, tunnels
 from provision.cluster.cluster import Cluster
 from provision.cluster.docker_context import context_name
 from provision.cluster.engines import get_over_tls
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.errors import ProvisionError, UsageError, did_you_mean
 from provision.located import plain_yaml
-from provision.machines.driver import MachineState
+from provision.machines.driver import ENGINE_PORT, MachineState
 from provision.threads import ThreadPool
 
 FILTERS = ("driver", "state", "name", "label", "cluster")
@@ -59,6 +59,9 @@ class Row:
 def is_active(machine: ClusterMachine, environment: Mapping[str, str] = os.environ) -> bool:
     """Return whether `docker` in this shell connects to the machine."""
     if host := environment.get("DOCKER_HOST"):
+        tunnel = tunnels.recorded(machine.cluster.store, machine.name, ENGINE_PORT)
+        if tunnel and host == node_ports.engine_url((tunnels.LOOPBACK, tunnel.port)):
+            return True
         return host == machine.endpoint.engine_url
     return environment.get("DOCKER_CONTEXT") == context_name(machine)
 
@@ -109,7 +112,7 @@ def _row(machine: ClusterMachine, states: Mapping[str, tuple[str, str]], timeout
         ActiveHost=active,
         DriverName=machine.driver,
         State=state_name,
-        URL=machine.endpoint.engine_url if state_name == "Running" else "",
+        URL=_url(machine) if state_name == "Running" else "",
         Cluster=machine.cluster.name,
         DockerVersion=version,
         Error=problem,
@@ -117,6 +120,10 @@ def _row(machine: ClusterMachine, states: Mapping[str, tuple[str, str]], timeout
         if state_name == "Running"
         else "",
     )
+
+
+def _url(machine: ClusterMachine) -> str:
+    return node_ports.engine_url(node_ports.last_known(machine.cluster, machine.name, ENGINE_PORT))
 
 
 def filtered(machines: Iterable[ClusterMachine], filters: Sequence[str]) -> list[ClusterMachine]:
@@ -196,7 +203,7 @@ def inspection(lookup: ClusterMachine) -> dict[str, Any]:
         "DriverName": lookup.driver,
         "State": STATES[machine.state],
         "Detail": machine.detail,
-        "URL": endpoint.engine_url,
+        "URL": _url(lookup),
         "Driver": {
             "MachineName": lookup.name,
             "IPAddress": endpoint.address,

@@ -10,8 +10,9 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
-from provision.cluster import docker_tls, ownership
+from provision.cluster import docker_tls, node_ports, ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.docker_tls import TlsFiles
@@ -227,12 +228,16 @@ def _check_nodes(cluster: Cluster, grant: Grant, *, accepted: bool) -> list[Find
 def _check_engine(
     cluster: Cluster, grant: Grant, machine: str, context: ssl.SSLContext, accepted: bool
 ) -> Iterator[Finding]:
-    address = cluster.endpoints[machine].at(ENGINE_PORT)
     certificate = f"{grant.name}'s certificate"
     try:
+        address = node_ports.for_this_command(cluster, machine, ENGINE_PORT)
         is_accepted, response = _try_certificate(address, context)
+    except ProvisionError as error:
+        problem = f"cannot be reached, to check {certificate}"
+        yield Finding(machine, problem, error.message, error.hint or "", unreachable=True)
+        return
     except OSError as error:
-        problem = f"does not answer at {address[0]}:{address[1]}, to check {certificate}"
+        problem = f"does not answer at {hostport.join(*address)}, to check {certificate}"
         yield Finding(machine, problem, str(error), unreachable=True)
         return
     if is_accepted and not accepted:

@@ -7,16 +7,14 @@ https://docs.docker.com/engine/swarm/how-swarm-mode-works/pki/
 from __future__ import annotations
 
 import shlex
-import subprocess
 from dataclasses import dataclass
 from datetime import datetime
 from typing import IO
 
 from provision.access.view import Node
-from provision.cluster.consul.access import ssh
+from provision.cluster import node_ssh
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
-from provision.terminal import clean
 
 DIRECTORY = "swarm"
 """The swarm's directory in Docker's data directory."""
@@ -185,17 +183,6 @@ def stream(
     Raises:
         MachineError: the program failed, or the node does not answer.
     """
-    user = operation.cluster.endpoints[node.name].user
-    process = subprocess.run(
-        [*ssh(operation.cluster), node.name, command if user == "root" else f"sudo -n {command}"],
-        input=stdin if isinstance(stdin, bytes) else None,
-        stdin=None if isinstance(stdin, bytes) else stdin or subprocess.DEVNULL,
-        stdout=stdout if stdout is not None else subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        check=False,
-    )
-    output = (process.stdout or b"").decode(errors="replace")
-    if process.returncode:
-        message = (process.stderr.decode(errors="replace") + output).strip()[:2000]
-        raise MachineError(clean(message) or f"exit code {process.returncode}", host=node.name)
-    return output
+    cluster = operation.cluster
+    output = node_ssh.stream(cluster, node.name, command, root=True, stdin=stdin, stdout=stdout)
+    return output.decode(errors="replace")

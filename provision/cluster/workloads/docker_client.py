@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
 from provision.cluster.engines import manager_of
 from provision.cluster.machine import shell_env
@@ -19,8 +20,8 @@ from provision.cluster.reach import shell
 def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     """Run ``docker`` against a manager, and return its exit code.
 
-    The client on this machine connects to the manager over TLS. If this machine has no client, or
-    the manager's port cannot be reached from here, the manager's own client runs over SSH.
+    The client on this machine connects to the manager over TLS, through a tunnel if necessary. If
+    this machine has no client, or no tunnel is allowed, the manager's own client runs over SSH.
 
     Raises:
         MachineError: no manager answers.
@@ -29,21 +30,27 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     manager = ClusterMachine(cluster, name)
     client = shutil.which("docker")
     if client and not engine.host.startswith("ssh://"):
-        return _run_local_client([client, *arguments], manager)
-    command = ["docker", *arguments]
-    if manager.endpoint.user != "root":
-        command = ["sudo", "-n", *command]
+        return _run_local_client([client, *arguments], manager, engine.host)
+    command = shlex.join(["docker", *arguments])
+    remote, preamble = node_ssh.as_root(cluster, name, command)
     options = ["-o", "LogLevel=ERROR"]  # Hides "Connection to ... closed".
     if sys.stdin.isatty() and sys.stdout.isatty():
-        options.append("-t")
-    return shell(manager, options, [shlex.join(command)])
+        if preamble:  # The terminal would echo a password in the input, so the node asks for it.
+            is_sudo = cluster.become(name).method == "sudo"
+            remote = f"sudo {command}" if is_sudo else shlex.join(["su", "-c", command])
+        return shell(manager, [*options, "-t"], [remote])
+    if not preamble:
+        return shell(manager, options, [remote])
+    process = node_ssh.start(cluster, name, remote, stdin=subprocess.PIPE)
+    node_ssh.feed(process, preamble, sys.stdin.buffer)
+    return process.wait()
 
 
-def _run_local_client(command: Sequence[str], manager: ClusterMachine) -> int:
+def _run_local_client(command: Sequence[str], manager: ClusterMachine, url: str) -> int:
     environment = {
         **os.environ,
-        **shell_env.variables(manager),
-        **shell_env.without_proxy(manager.endpoint.engine_url),
+        **shell_env.variables(manager, url),
+        **shell_env.without_proxy(url),
     }
     environment.pop("DOCKER_CONTEXT", None)
     client = subprocess.Popen(command, env=environment)

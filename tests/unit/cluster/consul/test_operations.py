@@ -16,7 +16,7 @@ import yaml
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from provision.cluster import consul_tls
+from provision.cluster import consul_tls, node_ssh
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import access, backup
 from provision.cluster.consul.departure import _entries, _remaining_entries, quorum
@@ -314,7 +314,7 @@ def test_no_answer_counts_as_an_entry() -> None:
 def test_consul_gets_its_token_while_the_input_stays_open(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(access, "ssh", lambda cluster: ["sh", "-c", "read token; exit 7"])
+    monkeypatch.setattr(node_ssh, "command", lambda *_: ["sh", "-c", "read token; exit 7"])
     reader, writer = os.pipe()
     with os.fdopen(reader, "rb") as stdin, os.fdopen(writer, "wb"):
         assert access.run_consul(cluster, ["members"], stdin=stdin) == 7

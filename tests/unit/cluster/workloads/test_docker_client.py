@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
 import pytest
@@ -58,8 +59,10 @@ def test_the_managers_client_runs_over_ssh(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    install(tmp_path, "ssh", f'while [ "$1" != {NODE} ]; do shift; done; shift; echo "$*"; exit 7')
+    install(tmp_path, "ssh", 'for last; do :; done; echo "$last"; exit 7')
     if url.startswith("ssh"):  # The manager's port cannot be reached from this machine.
         install(tmp_path, "docker", "exit 1")
     assert run(cluster, url, monkeypatch, "run", "-v", "/a b:/c") == 7
-    assert capfd.readouterr().out == "sudo -n docker run -v '/a b:/c'\n"
+    *sudo, command = shlex.split(capfd.readouterr().out)
+    assert sudo[0] == "sudo" and "-n" in sudo
+    assert command == "docker run -v '/a b:/c'"
