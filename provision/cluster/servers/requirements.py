@@ -24,8 +24,7 @@ Run = Callable[[str], subprocess.CompletedProcess[str]]
 # and exclamation marks. Its markers set the answers apart from the output of login scripts.
 _DESCRIBE_SCRIPT = (
     'echo "<provision-host>$(cat /proc/sys/kernel/hostname)</provision-host>"; '
-    'echo "<provision-python>$(command -v python3 || command -v /usr/bin/python3)'
-    '</provision-python>"; '
+    'echo "<provision-python>$(command -v python3)</provision-python>"; '
     '[ "$(id -u)" = 0 ] || error=$(LC_ALL=C sudo -n true 2>&1) || '
     'echo "<provision-sudo>$error</provision-sudo>"'
 )
@@ -35,10 +34,13 @@ _OTHER_USER = re.compile(r"""[Pp]lease log ?in as the user \\?["']?(\w[\w.-]{0,3
 
 
 def describe(run: Run, host: str, user: str) -> str:
-    """Return the host name of a server. Raises MachineError if it cannot become a node.
+    """Return a server's host name, shortened if DNS needs that, as the name of its node.
 
     Parameters:
         host: the server as the user has named it, without the user.
+
+    Raises:
+        MachineError: the server cannot become a node.
     """
     process = run(f"sh -c {shlex.quote(_DESCRIBE_SCRIPT)}")
     answers = dict(_ANSWER.findall(process.stdout))
@@ -54,7 +56,7 @@ def describe(run: Run, host: str, user: str) -> str:
             host=host,
             hint="run `apt-get install python3` as root on the server",
         )
-    return answers["host"]
+    return ".".join(label[: host_names.MAX_LABEL] for label in answers["host"].split("."))
 
 
 def _no_commands(process: subprocess.CompletedProcess[str], host: str, user: str) -> MachineError:

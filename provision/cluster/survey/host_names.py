@@ -34,6 +34,9 @@ _GROUPS = (
     "consul_clients",
 )
 
+MAX_LABEL = 63
+"""The longest part of a name in DNS. Consul sends no SRV answer that has a longer one."""
+
 RENAME_HINT = "run `hostnamectl set-hostname NAME` on it, with letters, digits, '.', '-' and '_'"
 
 

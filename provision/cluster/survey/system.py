@@ -11,6 +11,7 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey.changes import Change
+from provision.cluster.survey.host_names import MAX_LABEL
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.variables import declared_variables
 from provision.errors import UsageError
@@ -92,7 +93,7 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
 
 
 def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
-    """Yield what the adoption does to a server's services and packages."""
+    """Yield what the adoption does to a server's services and packages, and its limits."""
     for node in _new_servers(survey):
         unit = _unit(node, "docker.service")
         steps = ["start"] if unit.get("ActiveState") in ("inactive", "failed") else []
@@ -101,6 +102,9 @@ def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
             yield Change("adopt", node.name, f"its docker.service: {' and '.join(steps)} it")
         if node.system.get("is_dpkg_interrupted") and node.system.get("missing_programs"):
             details = "its packages: complete an interrupted dpkg with `dpkg --configure -a`"
+            yield Change("adopt", node.name, details)
+        if cluster.has_consul and max(map(len, node.name.split("."))) > MAX_LABEL:
+            details = "its name is too long for Consul's SRV records; shorten it in the inventory"
             yield Change("adopt", node.name, details)
 
 
