@@ -16,6 +16,7 @@ from provision.transport.target import Target
 
 HOST_KEY_REFUSED = "Host key verification failed"
 TOO_MANY_KEYS = "Too many authentication failures"
+_LOCKED = " (needs a passphrase)"
 _DENIED = re.compile(rf"(?m)^(\S+): Permission denied \(([^)]*)\)|{TOO_MANY_KEYS}")
 _NOISE = re.compile(r"debug\d: |OpenSSH_|Warning: Permanently added|Authenticated |@@@|\s*$")
 _NETWORK_PROBLEMS = (
@@ -155,6 +156,10 @@ def _refusal(target: Target, settings: Settings, log: str, methods: str | None) 
             "configuration, or set ansible_ssh_private_key_file"
         )
         return f"{reason} The server allows no more attempts.", hint
+    reason += f" The server accepts: {methods.replace(',', ', ')}."
+    for name, label in tried.items():
+        if label.endswith(_LOCKED):
+            return reason, f"run `ssh-add {shlex.quote(name)}`, so that ssh-agent holds the key"
     files = [name for name, label in tried.items() if label == name]
     key = f"the line that `ssh-keygen -y -f {shlex.quote(files[0])}` prints" if files else None
     hint = (
@@ -162,7 +167,9 @@ def _refusal(target: Target, settings: Settings, log: str, methods: str | None) 
         "there, or set ansible_ssh_private_key_file; add a key with a passphrase to ssh-agent "
         "(ssh-add)"
     )
-    return f"{reason} The server accepts: {methods.replace(',', ', ')}.", hint
+    if "password" in methods or "keyboard-interactive" in methods:
+        hint += "; for a password, set ansible_password or use --ask-pass"
+    return reason, hint
 
 
 def _key_problem(path: str, log: str, *, is_offered: bool) -> str:
@@ -173,7 +180,7 @@ def _key_problem(path: str, log: str, *, is_offered: bool) -> str:
     if f'Load key "{path}"' in log:
         return " (is not a readable private key)"
     if (not is_offered or f"Server accepts key: {path} " in log) and _is_encrypted(path):
-        return " (needs a passphrase)"
+        return _LOCKED
     return ""
 
 

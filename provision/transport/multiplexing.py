@@ -147,9 +147,8 @@ class OpenSshConnection:
         If the server refuses another session (MaxSessions), ssh logs in again by itself.
         """
         lines = ["ControlMaster=no", "BatchMode=yes", "ClearAllForwardings=yes", "LogLevel=ERROR"]
-        if self._socket is not None:
-            lines.append(f"ControlPath={openssh.quoted_path(self._socket)}")
-        argv = [self._program, "-T", *as_options(*lines), *self._arguments, command]
+        first = ["-T", *as_options(*lines), *self._control_path()]
+        argv = [self._program, *first, *self._arguments, command]
         try:
             return children.start(argv, stdin=stdin, stdout=stdout, stderr=stderr)
         except OSError as error:
@@ -159,10 +158,9 @@ class OpenSshConnection:
         """Return whether a command's exit status stands for a broken connection."""
         if status != _SSH_FAILED and status >= 0:
             return False
-        if self._master is not None:
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self._master.wait(0.2)  # It closes its sessions before it exits.
-        return not self.alive
+        if self._is_closed or not self._master_answers():
+            self.close()
+        return self._is_closed
 
     def close(self) -> None:
         self._is_closed = True
@@ -174,20 +172,28 @@ class OpenSshConnection:
         if self._socket is not None:
             self._socket.unlink(missing_ok=True)
 
-    def _can_share_users_master(self) -> bool:
-        """Return whether the user's own master is running. Raises Unreachable for a wrong key."""
-        if not self._settings.given("controlpath"):
-            return False
-        check = [self._program, "-O", "check", *self._arguments]
+    def _master_answers(self) -> bool:
         try:
             subprocess.run(
-                check,
+                [self._program, "-O", "check", *self._control_path(), *self._arguments],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
-                timeout=self._target.connect_timeout,
+                timeout=openssh.DEAD_AFTER,
                 check=True,
             )
         except (subprocess.SubprocessError, OSError):
+            return False
+        return True
+
+    def _control_path(self) -> list[str]:
+        """Return the option that names the own master's socket, if there is one."""
+        return (
+            as_options(f"ControlPath={openssh.quoted_path(self._socket)}") if self._socket else []
+        )
+
+    def _can_share_users_master(self) -> bool:
+        """Return whether the user's own master is running. Raises Unreachable for a wrong key."""
+        if not self._settings.given("controlpath") or not self._master_answers():
             return False
         # That master has checked the key against other files than the pinned one.
         is_pinned = self._target.known_hosts and self._target.host_key_checking
@@ -230,13 +236,12 @@ class OpenSshConnection:
         self._socket = path = children.private_path()
         lines = [
             "ControlMaster=yes",
-            f"ControlPath={openssh.quoted_path(path)}",
             "ControlPersist=no",
             "BatchMode=yes",
             "LogLevel=DEBUG1",
             *self._cipher_order(),
         ]
-        argv = [self._program, "-N", *as_options(*lines), *self._arguments]
+        argv = [self._program, "-N", *as_options(*lines), *self._control_path(), *self._arguments]
         log_file = path.with_suffix(".log")
         with log_file.open("w+b") as log, contextlib.ExitStack() as turn:
             log_file.unlink()

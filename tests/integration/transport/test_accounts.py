@@ -100,14 +100,17 @@ def test_parallel_agents_share_an_empty_cache(account: Account, shell: Shell) ->
     assert shell("ls /home/crowd/.cache/provision") == f"agent-{payload().name}\n"
 
 
+@pytest.mark.parametrize("client", ["openssh", "paramiko"])
 def test_sudo_accepts_a_password_without_showing_it(
-    pool: SessionPool, account: Account, shell: Shell
+    pool: SessionPool, account: Account, shell: Shell, client: str
 ) -> None:
-    target = account("sudoer", sudoers="ALL=(ALL) ALL")
+    target = dataclasses.replace(account("sudoer", sudoers="ALL=(ALL) ALL"), client=client)
     session = pool.get(target, Become("root", password=PASSWORD))
     assert session.facts["user_uid"] == 0
     assert PASSWORD not in shell("cat /proc/[0-9]*/cmdline | tr '\\0' ' '")
     assert pool.raw(target, "id -un", Become("root", password=PASSWORD))[:2] == (0, "root\n")
+    with pytest.raises(TaskFailed, match="the password is wrong"):
+        pool.raw(target, "id -un", Become("root", password="wrong"))
 
 
 def test_sudo_ignores_the_password_if_it_needs_none(pool: SessionPool, account: Account) -> None:

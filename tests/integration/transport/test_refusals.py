@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 import shutil
 import socket
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -24,6 +26,13 @@ pytestmark = pytest.mark.node
 Shell = Callable[..., str]
 
 
+@pytest.fixture(params=["openssh", "paramiko"])
+def direct(request: pytest.FixtureRequest, node: Any) -> Target:
+    """Provide the node as a target, once for each SSH client."""
+    target: Target = dataclasses.replace(node.target, client=request.param, ssh_config=os.devnull)
+    return target
+
+
 def connection_error(pool: SessionPool, target: Target) -> str:
     with pytest.raises(Unreachable) as caught:
         pool.get(target)
@@ -32,67 +41,53 @@ def connection_error(pool: SessionPool, target: Target) -> str:
     return caught.value.render()
 
 
-def generate_key(path: Path, passphrase: str = "") -> Path:
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
-    encryption: Any = (
-        serialization.BestAvailableEncryption(passphrase.encode())
-        if passphrase
-        else serialization.NoEncryption()
-    )
-    key = Ed25519PrivateKey.generate()
-    path.write_bytes(
-        key.private_bytes(
-            serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, encryption
-        )
-    )
-    path.chmod(0o600)
+def generate_key(path: Path) -> Path:
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", path], check=True)
     return path
 
 
-def test_a_wrong_key_is_reported(pool: SessionPool, node: Any, tmp_path: Path) -> None:
+def locked_copy(key: str | Path, path: Path) -> Path:
+    shutil.copy(key, path)
+    command = ["ssh-keygen", "-q", "-p", "-a", "1", "-N", "open sesame", "-f", str(path)]
+    subprocess.run(command, check=True)
+    return path
+
+
+def test_a_wrong_key_is_reported(
+    pool: SessionPool, direct: Target, node: Any, tmp_path: Path
+) -> None:
     key = generate_key(tmp_path / "wrong")
-    text = connection_error(pool, dataclasses.replace(node.target, key_files=(str(key),)))
+    text = connection_error(pool, dataclasses.replace(direct, key_files=(str(key),)))
     assert f"{node.user}@{node.address}:{node.port}: permission denied" in text
     assert str(key) in text
 
 
 def test_missing_invalid_and_encrypted_keys_are_reported(
-    pool: SessionPool, node: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    pool: SessionPool, direct: Target, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     broken = tmp_path / "broken"
+    broken.touch(mode=0o600)
     broken.write_text("not a key")
-    locked = generate_key(tmp_path / "locked", "open sesame")
+    locked = locked_copy(direct.key_files[0], tmp_path / "locked")
     files = (str(tmp_path / "absent"), str(broken), str(locked))
-    text = connection_error(pool, dataclasses.replace(node.target, key_files=files))
+    text = connection_error(pool, dataclasses.replace(direct, key_files=files))
     assert "absent (does not exist)" in text
     assert "broken (is not a readable private key)" in text
     assert "locked (needs a passphrase)" in text
 
 
 def test_the_password_decrypts_a_key(pool: SessionPool, node: Any, tmp_path: Path) -> None:
-    from cryptography.hazmat.primitives import serialization
-
-    key = serialization.load_ssh_private_key(Path(node.key_file).read_bytes(), None)
-    locked = tmp_path / "locked"
-    locked.write_bytes(
-        key.private_bytes(
-            serialization.Encoding.PEM,
-            serialization.PrivateFormat.OpenSSH,
-            serialization.BestAvailableEncryption(b"open sesame"),
-        )
-    )
+    locked = locked_copy(node.key_file, tmp_path / "locked")
     target = dataclasses.replace(node.target, key_files=(str(locked),), password="open sesame")
     assert pool.get(target).alive
 
 
 def test_an_unknown_host_key_is_refused_with_the_command_that_adds_it(
-    pool: SessionPool, node: Any, tmp_path: Path
+    pool: SessionPool, direct: Target, tmp_path: Path
 ) -> None:
     known_hosts = tmp_path / "known_hosts"
-    target = dataclasses.replace(node.target, known_hosts=str(known_hosts))
+    target = dataclasses.replace(direct, known_hosts=str(known_hosts))
     text = connection_error(pool, target)
     assert f"is not in {known_hosts}" in text
     # Adding the line that the error suggests solves the problem.
@@ -102,7 +97,9 @@ def test_an_unknown_host_key_is_refused_with_the_command_that_adds_it(
     assert pool.get(target).alive
 
 
-def test_a_changed_host_key_is_refused(pool: SessionPool, node: Any, tmp_path: Path) -> None:
+def test_a_changed_host_key_is_refused(
+    pool: SessionPool, direct: Target, node: Any, tmp_path: Path
+) -> None:
     from paramiko import Ed25519Key, PKey
 
     other = PKey.from_path(generate_key(tmp_path / "other"))
@@ -110,33 +107,35 @@ def test_a_changed_host_key_is_refused(pool: SessionPool, node: Any, tmp_path: P
     pinned = tmp_path / "known_hosts"
     name = node.address if node.port == 22 else f"[{node.address}]:{node.port}"
     pinned.write_text(f"{name} {other.get_name()} {other.get_base64()}\n")
-    text = connection_error(pool, dataclasses.replace(node.target, known_hosts=str(pinned)))
+    text = connection_error(pool, dataclasses.replace(direct, known_hosts=str(pinned)))
     assert "THE HOST KEY HAS CHANGED" in text
     assert f"{pinned}:1" in text
     assert "ssh-keygen -f" in text
 
 
-def test_host_key_checking_can_be_disabled(pool: SessionPool, node: Any, tmp_path: Path) -> None:
+def test_host_key_checking_can_be_disabled(
+    pool: SessionPool, direct: Target, tmp_path: Path
+) -> None:
     target = dataclasses.replace(
-        node.target, known_hosts=str(tmp_path / "absent"), host_key_checking=False
+        direct, known_hosts=str(tmp_path / "absent"), host_key_checking=False
     )
     assert pool.get(target).alive
 
 
-def test_a_closed_port_refuses_the_connection(pool: SessionPool, node: Any) -> None:
-    text = connection_error(pool, dataclasses.replace(node.target, port=1))
+def test_a_closed_port_refuses_the_connection(pool: SessionPool, direct: Target, node: Any) -> None:
+    text = connection_error(pool, dataclasses.replace(direct, port=1))
     assert f"{node.address}:1: connection refused" in text
 
 
-def test_a_host_name_that_does_not_resolve_is_reported(pool: SessionPool, node: Any) -> None:
-    text = connection_error(pool, dataclasses.replace(node.target, address="no-such-host.invalid"))
+def test_a_host_name_that_does_not_resolve_is_reported(pool: SessionPool, direct: Target) -> None:
+    text = connection_error(pool, dataclasses.replace(direct, address="no-such-host.invalid"))
     assert "cannot resolve 'no-such-host.invalid'" in text
 
 
-def test_a_silent_port_causes_a_timeout(pool: SessionPool, node: Any) -> None:
+def test_a_silent_port_causes_a_timeout(pool: SessionPool, direct: Target) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         target = dataclasses.replace(
-            node.target,
+            direct,
             address="127.0.0.1",
             port=server.getsockname()[1],
             connect_timeout=0.5,
@@ -182,10 +181,11 @@ def stalling_relay(node: Any, *, seconds: float, timeout: float) -> Iterator[Tar
             port=server.getsockname()[1],
             host_key_checking=False,
             connect_timeout=timeout,
+            client="paramiko",
         )
 
 
-def test_a_server_with_another_protocol_is_reported(pool: SessionPool, node: Any) -> None:
+def test_a_server_with_another_protocol_is_reported(pool: SessionPool, direct: Target) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def answer() -> None:
@@ -194,12 +194,12 @@ def test_a_server_with_another_protocol_is_reported(pool: SessionPool, node: Any
                 client.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n" * 50)
 
         threading.Thread(target=answer, daemon=True).start()
-        target = dataclasses.replace(node.target, address="127.0.0.1", port=server.getsockname()[1])
+        target = dataclasses.replace(direct, address="127.0.0.1", port=server.getsockname()[1])
         assert "not SSH" in connection_error(pool, target)
 
 
-def test_a_missing_python_is_reported(pool: SessionPool, node: Any) -> None:
-    text = connection_error(pool, dataclasses.replace(node.target, python="/opt/none/python3"))
+def test_a_missing_python_is_reported(pool: SessionPool, direct: Target) -> None:
+    text = connection_error(pool, dataclasses.replace(direct, python="/opt/none/python3"))
     assert "The module interpreter '/opt/none/python3' was not found" in text
     assert "raw" in text
 
@@ -241,12 +241,12 @@ def test_an_account_without_a_shell_is_reported(
 
 
 def test_sessions_use_jump_hosts_and_proxy_commands(
-    pool: SessionPool, node: Any, tmp_path: Path
+    pool: SessionPool, direct: Target, node: Any, tmp_path: Path
 ) -> None:
     jump = f"{node.user}@{node.address}:{node.port}"
-    target = dataclasses.replace(node.target, name="jumped", jump_hosts=(jump, jump))
+    target = dataclasses.replace(direct, name="jumped", jump_hosts=(jump, jump))
     assert pool.get(target).call(Request("ping", {})).result["ping"] == "pong"
-    unreachable = dataclasses.replace(node.target, port=1, jump_hosts=(jump,))
+    unreachable = dataclasses.replace(direct, port=1, jump_hosts=(jump,))
     assert "the jump host cannot reach it" in connection_error(pool, unreachable)
     python = shutil.which("python3")
     relay = tmp_path / "relay.py"
@@ -261,5 +261,5 @@ def test_sessions_use_jump_hosts_and_proxy_commands(
     )
     config = tmp_path / "config"
     config.write_text(f"Host *\n  ProxyCommand {python} {relay} %h %p\n")
-    target = dataclasses.replace(node.target, name="proxied", ssh_config=str(config))
+    target = dataclasses.replace(direct, name="proxied", ssh_config=str(config))
     assert pool.get(target).call(Request("ping", {})).result["ping"] == "pong"

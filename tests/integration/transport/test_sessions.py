@@ -26,7 +26,7 @@ from provision.transport.target import Become, Target
 
 pytestmark = pytest.mark.node
 Shell = Callable[..., str]
-
+BOTH_CLIENTS = pytest.mark.parametrize("client", ["openssh", "paramiko"])
 
 AGENT_PATTERN = "[z]lib,base64"
 """A pattern that matches every agent's command line."""
@@ -69,10 +69,11 @@ def test_many_requests_share_one_session(pool: SessionPool, node: Any) -> None:
     ]
 
 
+@BOTH_CLIENTS
 def test_fifty_megabytes_are_copied_in_both_directions(
-    pool: SessionPool, node: Any, shell: Shell
+    pool: SessionPool, node: Any, shell: Shell, client: str
 ) -> None:
-    session = pool.get(node.target)
+    session = pool.get(dataclasses.replace(node.target, client=client))
     data = os.urandom(1024) * 50 * 1024
     digest = hashlib.sha1(data).hexdigest()
     path = "/var/tmp/transport-big"
@@ -203,9 +204,11 @@ def test_threads_share_one_connection(pool: SessionPool, node: Any, shell: Shell
     assert len(process_ids(shell, AGENT_PATTERN) - earlier_agents) == 1
 
 
-def test_raw_runs_commands_without_an_agent(pool: SessionPool, node: Any) -> None:
-    assert pool.raw(node.target, "echo out; echo err >&2; exit 3") == (3, "out\n", "err\n")
-    assert pool.raw(node.target, "id -un", Become("nobody")) == (0, "nobody\n", "")
+@BOTH_CLIENTS
+def test_raw_runs_commands_without_an_agent(pool: SessionPool, node: Any, client: str) -> None:
+    target = dataclasses.replace(node.target, client=client)
+    assert pool.raw(target, "echo out; echo err >&2; exit 3") == (3, "out\n", "err\n")
+    assert pool.raw(target, "id -un", Become("nobody")) == (0, "nobody\n", "")
 
 
 def test_no_agent_is_installed_while_changes_are_forbidden(
