@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import ownership
+from provision.cluster import ownership, port_restriction
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import data_directory
 from provision.cluster.playbooks import run_playbooks
@@ -24,6 +24,10 @@ from provision.verify.checks import consul_api
 
 _LEAVE_SWARM = "docker swarm leave --force"
 _STOP_CONSUL = "systemctl disable --now --quiet consul"
+_LEFTOVERS = {
+    "swarm": ("its part of the swarm", "systemctl stop docker.socket docker"),
+    "consul": ("Consul", "systemctl disable --now consul"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,11 +38,13 @@ class Departure:
         servers: the names of all servers.
         commands: the commands with which each server leaves the swarm and Consul. Only servers
             that answer and have the cluster's mark are listed; the others stay as they are.
+        formed: the servers on which the cluster alone has formed ``swarm`` and ``consul``.
     """
 
     survey: Survey
     servers: Sequence[str]
     commands: Mapping[str, Sequence[str]]
+    formed: Mapping[str, Collection[str]] = field(default_factory=dict)
 
     @classmethod
     def plan(
@@ -61,7 +67,7 @@ class Departure:
             leaving[part] = [] if is_found else own
         view = cluster.view(sessions)
         commands = leaving_commands(view, marked, partial(data_directory, cluster), leaving=leaving)
-        return cls(survey, sorted(servers), commands)
+        return cls(survey, sorted(servers), commands, leaving)
 
     @property
     def losses(self) -> list[str]:
@@ -118,6 +124,7 @@ class Departure:
             failed |= {finding.node: finding.reason for finding in view.for_each(nodes, leave)}
         names = [name for name in self.commands if name not in failed]
         self._restore_docker(cluster, sessions, names, progress)
+        port_restriction.remove(cluster, sessions, names, progress)
         if names:
             failed |= dict.fromkeys(ownership.clear_marks(cluster, sessions, names), "no answer")
         failed |= {name: why for name, why in self.survey.silent.items() if name in self.servers}
@@ -129,7 +136,22 @@ class Departure:
             )
         for name in names:
             self._warn_of_lost_keys(self.survey.nodes[name], progress)
-        return {name for name in names if self.commands[name]}
+        stuck = {name for name in names if self._warn_of_leftovers(name, progress)}
+        return {name for name in names if self.commands[name] and name not in stuck}
+
+    def _warn_of_leftovers(self, name: str, progress: Progress) -> bool:
+        """Say which parts that the cluster formed stay on a server, and return whether any do."""
+        node = self.survey.nodes[name]
+        stays = {"swarm": self._stays_in_swarm(node), "consul": self._keeps_consul(node)}
+        parts = [part for part in owner.PARTS if stays[part] and name in self.formed.get(part, ())]
+        for part in parts:
+            title, command = _LEFTOVERS[part]
+            progress(
+                name,
+                f"warning: {title} was not stopped and keeps its data, because it does not answer "
+                f"or has members outside of this cluster; `{command}` on the server stops it",
+            )
+        return bool(parts)
 
     def _restore_docker(
         self, cluster: Cluster, sessions: Sessions, names: Sequence[str], progress: Progress

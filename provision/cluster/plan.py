@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import servers, versions
+from provision.cluster import port_restriction, servers, versions
 from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.declaration import Declaration
 from provision.cluster.driver_choice import DriverChoice, select_driver
@@ -19,7 +20,17 @@ from provision.cluster.nodes import saved_volumes
 from provision.cluster.project_file import FILE, ProjectFile
 from provision.cluster.request import ClusterRequest
 from provision.cluster.shape import Shape, request_of
-from provision.cluster.survey import effects, owner, restart, swarm
+from provision.cluster.survey import (
+    addresses,
+    effects,
+    host_names,
+    network,
+    owner,
+    restart,
+    swarm,
+    system,
+)
+from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
@@ -40,6 +51,8 @@ class Plan:
         old: the current declaration; None if the cluster has no machines.
         effects: the volumes, containers and services that stop, move or are deleted.
         variables: the old and new value of each variable that changes.
+        addresses: the addresses of each existing server that answered.
+        warnings: what users have to know about the addresses that this plan selects.
     """
 
     old: Declaration | None
@@ -47,6 +60,8 @@ class Plan:
     changes: Sequence[Change]
     effects: Sequence[Effect] = ()
     variables: Mapping[str, tuple[Any, Any]] = field(default_factory=dict)
+    addresses: Sequence[ServerAddresses] = ()
+    warnings: Sequence[str] = ()
 
     @property
     def before(self) -> Shape | None:
@@ -110,6 +125,7 @@ def plan(
     driver_options: Mapping[str, str] | None = None,
     install: bool = True,
     variables: Mapping[str, Any] | None = None,
+    progress: Progress = lambda machine, line: None,
 ) -> Plan:
     """Return the changes that `up` would make with the same arguments.
 
@@ -128,6 +144,7 @@ def plan(
             install=install,
             project=project,
             variables=variables,
+            progress=progress,
         )
         return with_dry_run(proposal, sessions) if install else proposal.plan
 
@@ -168,18 +185,23 @@ def propose(
     preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
     endpoints, skip = split_by_state(cluster.endpoints, machines)
     skip = {name: reason for name, reason in skip.items() if name not in new_servers}
-    survey = look(
+    survey_nodes = partial(
+        look,
         preview,
         sessions,
-        parts=PARTS if install else ("engine", "owner"),
+        parts=PARTS if install else ("engine", "owner", "network"),
         skip=skip | {name: error.message for name, error in failures.items()},
         endpoints=endpoints | new_servers,
         new=new_servers,
     )
+    survey = system.settled(survey_nodes, progress, preview) if install else survey_nodes()
     survey = _with_unclaimed_servers(survey, cluster)
     if install:
         failures |= {n: e for n, e in servers.unknown(cluster, survey).items() if n in new_servers}
+    host_names.adapt(preview, survey, present)
     swarm.adapt(preview, survey, request)
+    owner.refuse(preview, survey)  # The addresses of another cluster's node do not matter.
+    server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
     refuse(preview, survey, install=install)
 
     states = {machine.name: machine.state for machine in machines} if present else {}
@@ -197,21 +219,41 @@ def propose(
     changes += _undeclared(cluster, request)
     for section in SECTIONS.values() if install else [owner]:
         changes += section.changes(preview, survey)
-    result = _with_changes(replace(result, changes=[]), changes, survey)
+    changes += addresses.changes(preview, cluster.endpoints)
+    if install:
+        changes += port_restriction.changes(preview, survey)
+        selected = [server for server in server_addresses if server.reason]
+        is_restricted = port_restriction.is_on(preview, survey)
+        warnings = network.warnings(preview, survey, selected, is_restricted=is_restricted)
+        result = replace(result, warnings=list(warnings))
+    result = _with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
     specs = [
         replace(spec, options={**spec.options, "host-key": new_servers[spec.name].host_keys[0]})
         if spec.name in new_servers
         else spec
         for spec in cluster.declaration.specs()
     ]
+    specs = [_with_addresses(spec, preview) for spec in specs]
     return Proposal(result, survey, cluster, present, choice, specs, failures)
+
+
+def _with_addresses(spec: MachineSpec, preview: Cluster) -> MachineSpec:
+    """Return a server's description with the addresses that its driver has to store."""
+    endpoint = preview.endpoints.get(spec.name)
+    if endpoint is None or not preview.declaration.node(spec.name).is_server:
+        return spec
+    options = {
+        "cluster-address": endpoint.cluster_address,
+        "listen-address": endpoint.listen_address,
+    }
+    return replace(spec, options={**spec.options, **options})
 
 
 def refuse(cluster: Cluster, survey: Survey, *, install: bool = True) -> None:
     """Raise an error if the surveyed nodes must not become, or stay, part of the cluster."""
     owner.refuse(cluster, survey)
     if install:
-        servers.require_host_names(cluster, survey)
+        host_names.refuse(cluster, survey)
         for section in SECTIONS.values():
             if section is not owner:
                 section.refuse(cluster, survey)

@@ -35,6 +35,7 @@ _TYPE_NAMES = {
 }
 _SHAPE_KEYS = ("nodes", "managers", "cpus", "memory", "disk", "release", "image", "subnet")
 _SIZES = {"cpus": sizes.cpu_count, "memory": sizes.memory_mib, "disk": sizes.disk_gib}
+_CLUSTER_KEYS = ("restrict_ports", "allow_from")
 _SWARM_SHAPE_KEYS = ("autolock", "drain_managers")
 _SWITCHES = {"true": True, "yes": True, "false": False, "no": False}
 _ROLES = ("docker", "consul", "swarm", "monitoring")
@@ -119,6 +120,7 @@ def read_project_file(folder: Path) -> ProjectFile:
         **{f"consul_{key}": value for key, value in consul.items()},
         **{f"swarm_{key}": value for key, value in swarm.items()},
     }
+    variables |= {f"cluster_{key}": values[key] for key in _CLUSTER_KEYS if key in values}
     if "networks" in values:
         variables["swarm_networks"] = _with_services_network(values["networks"])
     return ProjectFile(

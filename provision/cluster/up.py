@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation
+from provision import deprecation, grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.cluster import (
@@ -17,6 +17,7 @@ from provision.cluster import (
     docker_tls,
     old_up,
     ownership,
+    port_restriction,
     preflight,
     servers,
     versions,
@@ -36,6 +37,7 @@ from provision.cluster.project_links import linked
 from provision.cluster.request import ClusterRequest
 from provision.cluster.shape import Shape as Shape
 from provision.cluster.shape import request_of
+from provision.cluster.survey.changes import Change
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
@@ -48,6 +50,8 @@ from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
 from provision.verify.checks.formation import is_consul_unformed
+
+_SHOWN_SERVERS = 5
 
 
 @dataclass(slots=True)
@@ -177,6 +181,7 @@ def up(
             output.progress("", f"driver {choice.driver}: {choice.reason}")
         if not plan.reduces:
             _announce(plan, output)
+        _announce_addresses(plan, output)
         if choice.abandoned:
             remove_failed_attempt(choice.abandoned)
             cluster.subnet = cluster.declaration.subnet
@@ -211,13 +216,33 @@ def _ask(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | 
 
 def _announce(plan: Plan, output: CommandOutput) -> None:
     """Show what a plan that needs no approval does to the things that users have brought."""
-    for change in plan.changes:
+
+    def kind(change: Change) -> tuple[str, str]:
+        pattern = grouping.pattern(change.details, change.node)
+        return change.verb, change.node + pattern if output.verbosity else pattern
+
+    for change, others in grouping.grouped(plan.changes, lambda change: change.node, kind):
         if change.verb == "undeclared":
-            output.progress("", f"warning: {change.node} {change.details}")
+            text = f"warning: {change.node} {change.details}"
+            output.progress("", grouping.with_others(text, others))
         elif change.verb == "adopt":
-            output.progress("", f"note: adopting {change.node}: {change.details}")
+            text = f"note: adopting {change.node}: {change.details}"
+            output.progress("", grouping.with_others(text, others))
     for effect in plan.effects:
         output.progress("", f"{'warning' if effect.verb == 'stop' else 'note'}: {effect}")
+
+
+def _announce_addresses(plan: Plan, output: CommandOutput) -> None:
+    """Show the addresses that the plan selects, and what they expose."""
+    servers = [server for server in plan.addresses if server.reason]
+    shown = servers if output.verbosity else servers[:_SHOWN_SERVERS]
+    for server in shown:
+        output.progress("", f"note: {server}")
+    if hidden := len(servers) - len(shown):
+        rest = quantity(hidden, "more server")
+        output.progress("", f"note: `provision plan` lists the addresses of {rest}")
+    for warning in plan.warnings:
+        output.progress("", f"warning: {warning}")
 
 
 def remove_nodes(context: UpContext, output: PhaseOutput) -> None:
@@ -283,7 +308,7 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
     view = context.cluster.view(context.sessions)
     if findings := view.for_each(view.nodes, view.check_connection):
         raise MachineError(
-            "; ".join(map(str, findings)),
+            grouping.joined(findings),
             hint="run `provision status` to see the machines, then `provision up` to continue",
         )
     if context.survey.silent:  # Machines that were stopped can be surveyed only now.
@@ -293,6 +318,7 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
         context.survey = Survey({**survey.nodes, **context.survey.nodes}, survey.silent)
     ownership.require_owner(context.cluster, context.sessions)
     take_from_nodes(context.cluster, context.sessions, context.survey)
+    port_restriction.apply(context.cluster, context.sessions, output.progress, context.survey)
     preflight.warn(context.cluster.store, view, output.progress)
 
 

@@ -169,6 +169,7 @@ def resolver() -> Dict[str, Any]:
 RTM_NEWADDR, RTM_GETADDR = 20, 22
 RTM_NEWROUTE, RTM_GETROUTE = 24, 26
 RTN_LOCAL, RTA_DST, RT_TABLE_LOCAL = 2, 1, 255
+RTN_UNICAST, RTA_OIF = 1, 4
 NLMSG_ERROR, NLMSG_DONE = 2, 3
 NLM_F_REQUEST, NLM_F_DUMP = 1, 0x300
 IFA_ADDRESS, IFA_LOCAL, IFA_BROADCAST = 1, 2, 4
@@ -208,6 +209,27 @@ def local_networks() -> Dict[str, List[str]]:
                 text = socket.inet_ntop(family, raw)
                 networks[version].append(text if length == bits else f"{text}/{length}")
     return networks
+
+
+def routes() -> List[Tuple[str, str]]:
+    """Return the destination and the interface of each unicast route, from all routing tables."""
+    found = []
+    for family, default in ((socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::")):
+        body = _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, 0, 0)
+        for message in _dump(RTM_GETROUTE, RTM_NEWROUTE, body):
+            route_family, length, _, _, _, _, _, kind, _ = _ROUTE.unpack_from(message)
+            attributes = dict(_attributes(message[_ROUTE.size :]))
+            if route_family != family or kind != RTN_UNICAST or RTA_OIF not in attributes:
+                continue
+            raw = attributes.get(RTA_DST)
+            try:
+                interface = socket.if_indextoname(struct.unpack("=I", attributes[RTA_OIF])[0])
+            except OSError:
+                continue
+            found.append(
+                (f"{socket.inet_ntop(family, raw) if raw else default}/{length}", interface)
+            )
+    return found
 
 
 def _dump(request: int, reply: int, body: bytes) -> List[bytes]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from provision import hostport
 from provision.access.view import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation, data_directory
 from provision.cluster.quorum import Quorum
@@ -111,7 +112,7 @@ def _entries(view: ClusterView, server: Node, node: Node) -> Iterator[_Entry]:
     configuration = consul_api.json(
         view, server, f"{raft}/configuration", action="list Consul's raft peers"
     )
-    address = f"{node.address}:8300"
+    address = hostport.join(node.address, 8300)
     for peer in configuration.get("Servers") or []:
         if peer["Node"] == node.name or peer["Address"] == address:
             yield _Entry("a raft peer", f"{raft}/peer?id={peer['ID']}", "DELETE")

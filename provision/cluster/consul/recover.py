@@ -9,6 +9,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from provision import hostport
 from provision.access.view import UNREACHABLE, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, data_directory
 from provision.errors import MachineError, UsageError
@@ -87,7 +88,7 @@ def recover(operation: ConsulOperation, loss: Loss) -> None:
     """
     peers = json.dumps(
         [
-            {"id": raft_id, "address": f"{node.address}:8300", "non_voter": False}
+            {"id": raft_id, "address": hostport.join(node.address, 8300), "non_voter": False}
             for node, raft_id in loss.survivors
         ]
     )

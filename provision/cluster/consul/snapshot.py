@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from provision import hostport
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 
@@ -103,7 +104,7 @@ def _read(file: Path) -> Origin:
     # Raft names a snapshot TERM-INDEX-MILLISECONDS.
     taken = datetime.fromtimestamp(int(meta["ID"].rpartition("-")[2]) // 1000, UTC)
     servers = {
-        str(server["ID"]): server["Address"].rpartition(":")[0]
+        str(server["ID"]): hostport.split(server["Address"])[0]
         for server in meta["Configuration"]["Servers"]
     }
     return Origin(taken, servers, _node_names(contents["state.bin"]))

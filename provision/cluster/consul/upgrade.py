@@ -6,6 +6,7 @@ import re
 import shlex
 from collections.abc import Mapping
 
+from provision import hostport
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster import versions as record
 from provision.cluster.consul import backup
@@ -111,7 +112,7 @@ def _upgrade_order(view: ClusterView) -> list[Node]:
     address = consul_api.json(
         view, view.servers[0], "/v1/status/leader", action="ask for the Consul leader"
     )
-    leader = [server for server in view.servers if f"{server.address}:8300" == address]
+    leader = [server for server in view.servers if hostport.join(server.address, 8300) == address]
     followers = [server for server in view.servers if server not in leader]
     return [*followers, *leader, *(node for node in view.nodes if node.consul == "client")]
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import yaml
 
+from provision import hostport
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
 from provision.cluster import certificates, ownership
@@ -49,7 +50,7 @@ class Registry:
     @property
     def address(self) -> str:
         """Return the prefix of image names."""
-        return f"{self.host}:{self.port}"
+        return hostport.join(self.host, self.port)
 
     def name(self, image: str) -> str:
         """Return the name of an image in this registry."""

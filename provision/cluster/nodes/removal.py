@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from provision.access.view import Node
-from provision.cluster import consul_tls, docker_tls, ownership, servers
+from provision.cluster import consul_tls, docker_tls, ownership, port_restriction, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.docker_context import remove_context
@@ -107,15 +107,20 @@ def _ask(operation: Operation, node: Node, consent: Consent, *, force: bool) -> 
 
 def _destroy(operation: Operation, node: Node) -> None:
     cluster = operation.cluster
-    ownership.release_server(
-        cluster, node.name, lambda name, line: operation.progress(f"{name}: {line}")
-    )
+
+    def progress(name: str, line: str) -> None:
+        operation.progress(f"{name}: {line}" if name else line)
+
+    if node.name in servers.names(cluster):
+        port_restriction.remove(cluster, operation.sessions, [node.name], progress)
+    ownership.release_server(cluster, node.name, progress)
     cluster.driver.destroy(cluster.spec, node.name)
     forget(cluster, node.name)
     cluster.endpoints.pop(node.name, None)
     cluster.declaration = cluster.declaration.without(node.name)
     cluster.save()
     pins.release(operation, wait=0)  # An interrupted replacement may have pinned services to it.
+    port_restriction.follow_removal(cluster, operation.sessions, progress)
     operation.progress(f"{node.name}: removed")
 
 

@@ -23,7 +23,7 @@ from provision.cluster.project_links import linked
 from provision.cluster.request import default_managers
 from provision.cluster.sharing import consul_secrets
 from provision.cluster.sharing.consul_secrets import Agent
-from provision.cluster.survey import host_names, owner
+from provision.cluster.survey import addresses, host_names, owner
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
@@ -34,6 +34,7 @@ from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import ClusterSpec, MachineSpec, Progress
 from provision.machines.registry import get_driver
 from provision.machines.releases import DEFAULT_RELEASE, RELEASES
+from provision.machines.static import StaticDriver
 from provision.machines.store import ClusterStore
 from provision.runner.events import Subscriber
 from provision.terminal import clean
@@ -92,6 +93,10 @@ def reclaim(
         agents = consul_secrets.read_agents(dataclasses.replace(view, nodes=with_consul))
         swarm = _members(cluster, sessions, survey, agents, progress)
         cluster.declaration = _as_running(cluster, survey, swarm, agents, is_new=not has_state)
+        for server in () if has_state else cluster.declaration.servers:
+            endpoint = addresses.as_running(cluster, survey.nodes[server.name])
+            cluster.endpoints[server.name] = endpoint
+            StaticDriver().remember(cluster.spec, server.name, server.index, endpoint)
 
         store.write_file(store.reclaiming, "")
         if not identity and (known := [mark.identity for mark in marks.values() if mark.identity]):
@@ -201,7 +206,7 @@ def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Sur
         cluster.endpoints[node.name] = endpoint
     cluster.subnet = cluster.driver.subnet(cluster.spec)
     cluster.store.write_known_hosts(cluster.endpoints)
-    survey = look(cluster, sessions, parts=["engine", "owner"])
+    survey = look(cluster, sessions, parts=["engine", "owner", "network"])
     if survey.silent:
         raise Unreachable(
             "; ".join(f"{name} does not answer: {why}" for name, why in survey.silent.items()),

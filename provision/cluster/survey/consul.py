@@ -36,10 +36,14 @@ def request(cluster: Cluster, node: str) -> dict[str, Any]:
     """Return the settings that a node needs to read this part of the survey."""
     nodes = {declared.name: declared for declared in cluster.nodes}
     declared = nodes.get(node)  # The survey also asks the nodes that the plan removes.
+    address = declared.address if declared else ""
+    if declared and (machine := cluster.declaration.node(node)).is_server:
+        # Unless the user has set one, the server gets the address that its Consul has.
+        address = machine.options.get("cluster-address", "")
     return call(
         "adoption.inspect",
         name=node,
-        address=declared.address if declared else "",
+        address=address,
         is_server=declared is not None and declared.swarm == "manager",
         nodes=list(nodes),
         data_dir=str(declared_variables(cluster, node).get("consul_data_dir", DEFAULT_DATA_DIR)),

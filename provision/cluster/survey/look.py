@@ -13,13 +13,14 @@ from provision.access.agent_nodes import AgentNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster, target
-from provision.cluster.survey import consul, docker, network, owner, system
+from provision.cluster.survey import consul, docker, host_names, network, owner, system
 from provision.cluster.survey.answers import mounted_paths, read_node, with_users
 from provision.cluster.survey.model import Survey
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.ssh_files import known_hosts_text
 from provision.transport.session import Sessions
+from provision.transport.target import Become
 
 SECTIONS = {
     "owner": owner,
@@ -65,6 +66,7 @@ def look(
     silent = dict(skip)
     with _view(cluster, sessions, endpoints, new) as view:
         nodes = _ask(view, requests, lambda n, data: read_node(n, data, is_new=n in new), silent)
+        nodes = host_names.with_node_names(nodes, cluster.declaration.nodes)
         survey = Survey(nodes)
         # Only a manager knows which folders services mount, so these need a second request.
         paths = {name: mounted_paths(survey, node) for name, node in nodes.items()}
@@ -136,8 +138,14 @@ def _view(
             name: target(name, endpoint, new_keys if name in new else cluster.store.known_hosts)
             for name, endpoint in endpoints.items()
         }
+        declared = set(cluster.declaration.names)  # A plan also asks the nodes that it removes.
+        targets |= {name: cluster.complete(targets[name]) for name in declared & targets.keys()}
         nodes = [Node(name, e.cluster_address, "", "") for name, e in endpoints.items()]
-        yield ClusterView(nodes, AgentNodes(targets, sessions))
+
+        def become(name: str) -> Become:
+            return cluster.become(name) if name in declared else Become()
+
+        yield ClusterView(nodes, AgentNodes(targets, sessions, become=become))
 
 
 def _ask(

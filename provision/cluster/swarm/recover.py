@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
@@ -266,7 +267,9 @@ def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
     Raises:
         MachineError: the Engine refuses, or the manager does not become the leader in time.
     """
-    body = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": node.address, "ForceNewCluster": True}
+    endpoint = operation.cluster.endpoints.get(node.name)
+    listen = hostport.join((endpoint and endpoint.listen_address) or "0.0.0.0", 2377)
+    body = {"ListenAddr": listen, "AdvertiseAddr": node.address, "ForceNewCluster": True}
     try:
         operation.view.engine(node, "create a swarm").post("/swarm/init", body)
     except NoAnswer as error:

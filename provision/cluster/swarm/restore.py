@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from provision import hostport
 from provision.access.swarm import members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.agent.engine_api import segment
@@ -263,12 +264,12 @@ def change_address(operation: SwarmOperation, node: Node) -> None:
     Raises:
         MachineError: the address did not change.
     """
-    new_address, old_address = f"{node.address}:{PORT}", saved_address(operation, node)
+    new_address, old_address = hostport.join(node.address, PORT), saved_address(operation, node)
     if old_address == new_address:
         return
-    old_host = old_address.rpartition(":")[0]
+    old_host = hostport.split(old_address)[0]
     certificates = f"{data_root(operation, node)}/{DIRECTORY}/certificates"
-    arguments = [certificates, node.address, octal(join_request(new_address))]
+    arguments = [certificates, hostport.bracket(node.address), octal(join_request(new_address))]
     output = operation.run(node, f"set -- {shlex.join(arguments)}; {_JOIN_SCRIPT}")
     if saved_address(operation, node) != new_address:
         raise MachineError(

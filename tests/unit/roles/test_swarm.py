@@ -12,23 +12,33 @@ from tests.unit.runner.harness import Project
 
 
 @pytest.mark.parametrize(
-    ("addresses", "declared_pool", "pool"),
+    ("addresses", "routed", "declared_pool", "pool"),
     [
-        (["192.168.0.2"], [], []),
-        (["10.0.0.2"], [], ["10.255.0.0/16"]),
-        (["10.255.0.2", "10.254.0.2", "172.253.0.2"], [], ["10.253.0.0/16"]),
-        (["10.0.0.2"], ["172.30.0.0/16"], ["172.30.0.0/16"]),
+        (["192.168.0.2"], ["172.16.0.0/16"], [], []),
+        (["fd00::2"], [], [], []),
+        (["10.0.0.2"], [], [], ["10.255.0.0/16"]),
+        (["10.255.0.2", "10.254.0.2:2377", "172.253.0.2"], [], [], ["10.253.0.0/16"]),
+        (["198.18.0.2"], ["10.255.0.0/16"], [], ["10.254.0.0/16"]),
+        (["10.0.0.2"], [f"10.{number}.0.0/16" for number in range(256)], [], ["172.16.0.0/16"]),
+        (["10.0.0.2"], [], ["172.30.0.0/16"], ["172.30.0.0/16"]),
     ],
 )
-def test_the_address_pool_contains_no_node(
-    tmp_path: Path, addresses: list[str], declared_pool: list[str], pool: list[str]
+def test_the_address_pool_avoids_the_addresses_and_routes_of_nodes(
+    tmp_path: Path,
+    addresses: list[str],
+    routed: list[str],
+    declared_pool: list[str],
+    pool: list[str],
 ) -> None:
     file = resource("playbooks", "roles", "swarm", "tasks", "create.yml")
-    choose_pool = yaml.safe_load(file.read_text())[0]
+    choose_pool = yaml.safe_load(file.read_text())[1]
+    role_variables = yaml.safe_load((file.parents[1] / "vars" / "main.yml").read_text())
     variables = {
         "swarm_statuses": [{"address": address} for address in addresses],
         "swarm_default_addr_pool": declared_pool,
+        "swarm_taken_networks": routed,
     }
+    choose_pool["vars"]["swarm_pool_candidates"] = role_variables["swarm_pool_candidates"]
     run = Project(tmp_path).tasks(yaml.safe_dump([choose_pool]), "a", extra_vars=variables)
     (result,) = run.results("a")
     assert result["ansible_facts"] == {"swarm_address_pool": pool}

@@ -49,8 +49,8 @@ consul_acl_seed: ""
 consul_tls_files: ""
 
 # Address and port at which servers accept HTTPS from clients with a certificate. Plain HTTP is available only on
-# each node's loopback interface.
-consul_https_address: 0.0.0.0
+# each node's loopback interface. Separate several addresses with spaces.
+consul_https_address: "{{ cluster_listen_address ~ ' 127.0.0.1' if cluster_listen_address | default('') else '0.0.0.0' }}"
 consul_https_port: 8501
 
 # Enable the web interface.

@@ -60,8 +60,7 @@ argument_specs:
         description: Folder on the controller with ca.pem and servers/NODE.pem, servers/NODE-key.pem.
       consul_https_address:
         type: str
-        default: 0.0.0.0
-        description: Address at which servers accept HTTPS from clients with a certificate.
+        description: Addresses at which servers accept HTTPS from clients with a certificate. Defaults to `cluster_listen_address` and 127.0.0.1, or to all.
       consul_https_port:
         type: int
         default: 8501

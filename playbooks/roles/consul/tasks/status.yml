@@ -57,7 +57,7 @@
       has_key: "{{ not consul_found.key_digests or consul_gossip_key | hash('sha256') in consul_found.key_digests }}"
       has_token: "{{ consul_found.token_digests | intersect(consul_token_digests) | length > 0 }}"
       leader: "{{ consul_leader_response.json | default('') }}"
-      leads: "{{ consul_leader_response.json | default('') == consul_address ~ ':8300' }}"
+      leads: "{{ consul_leader_response.json | default('') | regex_replace('[][]', '') == consul_address ~ ':8300' }}"
       rejected: "{{ consul_members_response.status | default(0) == 403 }}"
       datacenters: >-
         {{ (consul_members | map(attribute='Tags.dc') | list + consul_stored_datacenters) | unique | list }}

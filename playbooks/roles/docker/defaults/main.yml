@@ -48,6 +48,9 @@ docker_tls: false
 docker_tls_files: ""
 docker_tls_port: 2376
 
+# IP address on which that port listens, in addition to 127.0.0.1. "" stands for all addresses.
+docker_tls_address: "{{ cluster_listen_address | default('') }}"
+
 # Name of the file in docker_tls_files that contains the certificate authorities of accepted clients.
 docker_tls_clients: ca.pem
 

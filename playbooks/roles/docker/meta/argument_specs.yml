@@ -83,6 +83,9 @@ argument_specs:
         type: int
         default: 2376
         description: Port for connections with TLS.
+      docker_tls_address:
+        type: str
+        description: IP address on which the TLS port listens, in addition to 127.0.0.1. Defaults to `cluster_listen_address`; empty for all addresses.
       docker_dns:
         type: list
         elements: str

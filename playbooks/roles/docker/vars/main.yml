@@ -112,6 +112,7 @@ docker_request:
   files: >-
     {{ {} | combine(docker_port_files if docker_tls | bool else {})
           | combine(docker_certificate_files if docker_tls | bool and not docker_tls_keep | bool else {})
+          | combine(docker_address_files if cluster_listen_address | default('') else {})
           | combine(docker_environment_files if docker_effective_environment else {}) }}
 docker_comparison: "{{ docker_checked.stdout | from_json }}"
 
@@ -119,6 +120,9 @@ docker_comparison: "{{ docker_checked.stdout | from_json }}"
 # with all packages, and `hosts` in daemon.json conflicts with that command line.
 docker_port_files:
   /etc/systemd/system/docker.socket.d/tls.conf: "{{ lookup('ansible.builtin.template', docker_templates ~ '/docker-tls.conf.j2') }}"
+docker_address_files:
+  /etc/systemd/system/docker.service.d/cluster-address.conf: >-
+    {{ lookup('ansible.builtin.template', docker_templates ~ '/docker-address.conf.j2') }}
 docker_certificate_files:
   /etc/docker/tls/ca.pem: "{{ lookup('ansible.builtin.file', docker_tls_files ~ '/' ~ docker_tls_clients, rstrip=false) }}"
   /etc/docker/tls/cert.pem: "{{ lookup('ansible.builtin.file', docker_server_files ~ '.pem', rstrip=false) }}"

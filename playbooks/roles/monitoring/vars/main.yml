@@ -13,9 +13,13 @@ monitoring_host_address: >-
   {{ hostvars[monitoring_host].cluster_address | default(hostvars[monitoring_host].ansible_host
      | default((hostvars[monitoring_host].ansible_facts.default_ipv4 | default({})).address)) }}
 
+# ADDRESS:PORT of the gate. Behind NAT, the node does not have its cluster address.
+monitoring_local_address: "{{ cluster_listen_address | default(monitoring_address, true) }}"
+monitoring_gate: "{{ '[' ~ monitoring_local_address ~ ']' if ':' in monitoring_local_address else monitoring_local_address }}:{{ monitoring_port }}"
+
 # The addresses that can read this node's metrics. The node itself is one, because Consul checks the port.
 monitoring_allowed: >-
-  {{ ([monitoring_address, monitoring_host_address] + monitoring_allow) | unique | list }}
+  {{ ([monitoring_address, monitoring_local_address, monitoring_host_address] + monitoring_allow) | unique | list }}
 
 monitoring_secure: "{{ monitoring_has_consul and consul_secure | default(true) | bool }}"
 

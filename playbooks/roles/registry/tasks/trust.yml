@@ -3,7 +3,7 @@
 # https://docs.docker.com/engine/security/certificates/
 - name: Create the folder for the registry's certificates
   ansible.builtin.file:
-    path: "/etc/docker/certs.d/{{ registry_host }}:{{ registry_port }}"
+    path: "/etc/docker/certs.d/{{ registry_address }}"
     state: directory
     owner: root
     group: root
@@ -12,7 +12,7 @@
 - name: Copy the certificate authority, the client certificate and its key
   ansible.builtin.copy:
     src: "{{ registry_tls_files }}/{{ item.src }}"
-    dest: "/etc/docker/certs.d/{{ registry_host }}:{{ registry_port }}/{{ item.dest }}"
+    dest: "/etc/docker/certs.d/{{ registry_address }}/{{ item.dest }}"
     owner: root
     group: root
     mode: "{{ item.mode }}"

@@ -3,21 +3,28 @@
 # uses cluster_address, ansible_host, or the address of the default route.
 swarm_advertise_address: ""
 
-# Address at which the node listens for other nodes; a host variable.
-swarm_listen_address: 0.0.0.0:2377
+# Address at which the node listens for other nodes; a host variable. The default is cluster_listen_address, unless
+# swarm_advertise_address is set, and otherwise all addresses. Used when the node creates or joins the swarm.
+swarm_listen_address: >-
+  {{ '0.0.0.0' if swarm_advertise_address or not cluster_listen_address | default('')
+     else '[' ~ cluster_listen_address ~ ']' if ':' in cluster_listen_address else cluster_listen_address }}:2377
 
 # Address or interface for the overlay networks' traffic; a host variable. Defaults to the advertised address.
 swarm_data_path_address: ""
 
 # Address pools for overlay networks, in CIDR, and the prefix length of a network taken from them. Only
-# used when the swarm is created. [] and 0 select Docker's defaults (10.0.0.0/8, /24). If nodes have addresses in
-# 10.0.0.0/8, the default pool is a part of it that contains no node, such as 10.255.0.0/16.
+# used when the swarm is created. [] and 0 select Docker's defaults (10.0.0.0/8, /24). If nodes have addresses or
+# routes in 10.0.0.0/8, the default pool is a network that none of them overlaps, such as 10.255.0.0/16.
 swarm_default_addr_pool: []
 swarm_subnet_size: 0
 
 # UDP port of the overlay networks' traffic; 0 for Docker's default (4789). Used when the swarm is
 # created. Under ansible-playbook it needs version 6 of Docker's SDK for Python on the node.
 swarm_data_path_port: 0
+
+# Path MTU between the nodes, for new overlay networks; their containers get 50 bytes less. With 0,
+# `provision bootstrap` measures it, and other runs leave Docker's default (1500).
+swarm_mtu: 0
 
 # Require the unlock key when a manager restarts. Null keeps the current setting.
 # provision keeps the key in the cluster's group_vars/all/secrets.yml; `provision swarm unlock` uses it.

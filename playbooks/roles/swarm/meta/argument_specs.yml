@@ -9,8 +9,7 @@ argument_specs:
         description: Address or interface at which other nodes reach this one; a host variable.
       swarm_listen_address:
         type: str
-        default: 0.0.0.0:2377
-        description: Address at which the node listens for other nodes; a host variable.
+        description: Address at which the node listens for other nodes; a host variable. Defaults to port 2377 of `cluster_listen_address`, or of all addresses.
       swarm_data_path_address:
         type: str
         default: ""

@@ -1,13 +1,16 @@
 ---
-# Containers cannot reach hosts with addresses inside their overlay network's subnet, and Docker's own pool
-# begins with 10.0.0.0/24. If nodes have addresses in 10.0.0.0/8, use the last 10.N.0.0/16 that contains none of them.
+- name: Read the networks of the nodes
+  ansible.builtin.import_tasks: free_networks.yml
+
+# Docker's own pool is 10.0.0.0/8, so it fits only if the nodes use no part of that.
 - name: Choose the address pool of overlay networks
   ansible.builtin.set_fact:
-    swarm_address_pool: "{{ swarm_default_addr_pool or (['10.' ~ swarm_free_octet ~ '.0.0/16'] if swarm_used_octets else []) }}"
+    swarm_address_pool: "{{ swarm_default_addr_pool or (swarm_free_pools[:1] if swarm_used_pools | select('match', '10[.]') | list else []) }}"
   vars:
-    swarm_addresses: "{{ swarm_statuses | map(attribute='address') | select('match', '10[.]') | list }}"
-    swarm_used_octets: "{{ swarm_addresses | map('split', '.') | map(attribute=1) | list }}"
-    swarm_free_octet: "{{ range(255, 0, -1) | map('string') | reject('in', swarm_used_octets) | first }}"
+    swarm_node_pools: "{{ swarm_statuses | map(attribute='address') | map('regex_replace', '[.][0-9]+[.][0-9:]+$', '.0.0/16') | list }}"
+    swarm_used_pools: "{{ swarm_node_pools + swarm_taken_networks }}"
+    swarm_free_pools: >-
+      {{ swarm_pool_candidates | reject('in', swarm_used_pools) | list or swarm_pool_candidates | reject('in', swarm_node_pools) | list }}
   run_once: true
 
 - name: Create the swarm

@@ -62,6 +62,10 @@
       delegate_to: "{{ swarm_manager }}"
       when: swarm_autolock is not none or swarm_certificate_hours | int > 0 or swarm_task_history is not none
 
+    - name: Set the MTU of a new swarm's ingress network
+      ansible.builtin.include_tasks: ingress.yml
+      when: swarm_mtu | int > 0 and swarm_members.nodes | length == 1
+
     - name: Join the remaining nodes
       ansible.builtin.include_tasks: join.yml
       when: swarm_statuses | selectattr('state', 'equalto', 'inactive') | length > 0
@@ -89,17 +93,26 @@
       run_once: true
       delegate_to: "{{ swarm_manager }}"
 
-    # The default network neither replaces one with its name, nor takes addresses that another one may have.
+    - name: Read the networks of the nodes
+      ansible.builtin.include_tasks: free_networks.yml
+      when: swarm_occupied is not defined and 'services' not in swarm_present.networks | map(attribute='Name')
+
+    # The default network neither replaces one with its name, nor takes addresses that another one or a node may have.
     - name: Create the overlay networks
       community.docker.docker_network:
         name: "{{ item.name }}"
         driver: overlay
         attachable: "{{ item.attachable | default(false) }}"
         ipam_config: "{{ [{'subnet': item.subnet}] if swarm_has_subnet | bool else omit }}"
-        driver_options: "{{ item.driver_options | default(omit) }}"
+        driver_options: "{{ (swarm_mtu_option | combine(item.driver_options | default({}, true))) or omit }}"
       vars:
+        # An existing network keeps its MTU, because another one would recreate it.
+        swarm_mtu_option: >-
+          {{ swarm_present.networks | selectattr('Name', 'equalto', item.name) | map(attribute='Options') | first
+             | default({'com.docker.network.driver.mtu': swarm_mtu | string} if swarm_mtu | int else {}) | default({}, true)
+             | dict2items | selectattr('key', 'equalto', 'com.docker.network.driver.mtu') | items2dict }}
         swarm_is_default: "{{ item.name == 'services' and item.subnet | default('') == '10.10.1.0/24' and not item.driver_options | default({}) }}"
-        swarm_has_subnet: "{{ item.subnet is defined and not (swarm_is_default | bool and swarm_near_subnets) }}"
+        swarm_has_subnet: "{{ item.subnet is defined and not (swarm_is_default | bool and (swarm_near_subnets or item.subnet in swarm_taken_networks)) }}"
         swarm_near_subnets: >-
           {{ swarm_present.networks | map(attribute='IPAM.Config') | select | flatten | map(attribute='Subnet', default='')
              | select('match', '10[.](10[.]1[.].*|10[.]0[.]0/(1.|2[0-3])|.*/([89]|1[0-4]))$') | list }}

@@ -25,7 +25,19 @@ swarm_manager: "{{ (swarm_live + groups['swarm_managers']) | first }}"
 swarm_manager_address: "{{ hostvars[swarm_manager].swarm_status.address }}"
 
 # The address at which nodes join, as the manager reports it.
-swarm_join_address: "{{ hostvars[swarm_manager].swarm_status.manager_address or swarm_manager_address ~ ':2377' }}"
+swarm_join_address: >-
+  {{ hostvars[swarm_manager].swarm_status.manager_address
+     or (swarm_manager_address | regex_replace('^([^[]*:.*:.*)$', '[\1]')) ~ ':2377' }}
+
+# The address pools to choose from, best first. The last ones are for nodes with a route to all of 10.0.0.0/8, and are
+# outside of the pools of Docker's bridges.
+swarm_pool_candidates: >-
+  {{ range(255, -1, -1) | map('string') | map('regex_replace', '^(.+)$', '10.\1.0.0/16') | list
+     + ['172.16.0.0/16', '100.127.0.0/16', '198.19.0.0/16'] }}
+
+# The candidates that are in use on some node, see tasks/free_networks.yml.
+swarm_taken_networks: >-
+  {{ ansible_play_hosts | map('extract', hostvars) | map(attribute='swarm_occupied.stdout_lines', default=[]) | flatten }}
 
 # The address at which other nodes reach this one.
 swarm_own_address: >-
