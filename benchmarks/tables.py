@@ -25,6 +25,7 @@ TARGETS = {
     "large-file": "bench-files",
     "tree": "bench-files",
     "bootstrap": "bench-bootstrap",
+    "nodes": "bench-nodes",
     "startup": "bench-startup",
 }
 """The make target that measures each result, in the order of the page."""
@@ -32,7 +33,6 @@ TARGETS = {
 
 def section(name: str, data: dict[str, Any]) -> str:
     """Return the section of one benchmark: its chart, command, hardware and figures."""
-    base = data["figures"][data["base"]]["wall"]
     lines = [f"### {data['title'][:1].upper()}{data['title'][1:]}", ""]
     lines += [f"![{data['title']}](images/performance/{name}.svg)", ""]
     lines += [
@@ -42,6 +42,7 @@ def section(name: str, data: dict[str, Any]) -> str:
         "| --- | ---: | ---: | ---: |",
     ]
     for tool, row in data["figures"].items():
+        base = data["figures"][data.get("baselines", {}).get(tool, data["base"])]["wall"]
         lines.append(
             f"| {tool} | {row['wall']:.2f} s | {row['cpu']:.2f} s | {row['wall'] / base:.1f} |"
         )

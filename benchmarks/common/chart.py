@@ -8,8 +8,19 @@ from xml.sax.saxutils import escape
 WIDTH, LEFT, RIGHT, BAR, GAP, TOP = 760, 210, 130, 24, 12, 48
 
 
-def bars(title: str, values: Mapping[str, float], *, base: str, unit: str = "s") -> str:
-    """Return a chart with one bar per value, labeled with the value and its ratio to ``base``."""
+def bars(
+    title: str,
+    values: Mapping[str, float],
+    *,
+    base: str,
+    unit: str = "s",
+    baselines: Mapping[str, str] | None = None,
+) -> str:
+    """Return a chart with one bar per value, labeled with the value and its ratio to ``base``.
+
+    Parameters:
+        baselines: each bar's own base.
+    """
     longest = max(values.values())
     height = TOP + len(values) * (BAR + GAP)
     parts = [
@@ -23,8 +34,9 @@ def bars(title: str, values: Mapping[str, float], *, base: str, unit: str = "s")
     for number, (name, value) in enumerate(values.items()):
         y = TOP + number * (BAR + GAP)
         length = max(1.0, (WIDTH - LEFT - RIGHT) * value / longest)
-        color = "#2a7de1" if name == base else "#9aa5b1"
-        ratio = "" if name == base else f" ({value / values[base]:.1f}x)"
+        baseline = baselines[name] if baselines else base
+        color = "#2a7de1" if name == baseline else "#9aa5b1"
+        ratio = "" if name == baseline else f" ({value / values[baseline]:.1f}x)"
         middle = y + BAR * 0.7
         parts += [
             (

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from queue import SimpleQueue
 from threading import Lock
 
 from provision import grouping
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.located import dump_data
-from provision.machines.driver import MachineSpec, Progress
+from provision.machines.driver import Endpoint, MachineSpec, Progress
 from provision.machines.proxies import download_proxies, is_on_loopback
 from provision.threads import ThreadPool
 
@@ -51,6 +52,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
     running_names = {m.name for m in cluster.driver.machines(cluster.spec) if m.state == "running"}
     specs_by_name = {spec.name: spec for spec in specs}
     save_lock = Lock()
+    unsaved: SimpleQueue[tuple[str, Endpoint]] = SimpleQueue()
 
     def create(name: str) -> None:
         try:
@@ -60,11 +62,16 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
                 cluster.endpoints.pop(name, None)
                 cluster.save()
             raise
-        with save_lock:
-            cluster.endpoints[name] = endpoint
-            cluster.save()
+        # Each save writes all machines, so those that are ready at the same time share one.
+        if cluster.endpoints.get(name) != endpoint:
+            unsaved.put((name, endpoint))
+            with save_lock:
+                if endpoints := [unsaved.get() for _ in range(unsaved.qsize())]:
+                    cluster.endpoints.update(endpoints)
+                    cluster.save()
 
     failures = on_each_machine(list(specs_by_name), create)
+    cluster.save()  # The subnet may be new.
     _save_proxies(cluster, progress)
     if failures and (problems := cluster.driver.check()):
         # The driver itself is broken, so report one error instead of one per machine.

@@ -30,7 +30,6 @@ NODES = tuple(
     Node(f"n{i}", f"10.0.0.{i}", "manager" if i < 4 else "worker", "server" if i < 4 else "client")
     for i in (1, 2, 3, 4)
 )
-SERVERS = NODES[:3]
 TOKENS = ConsulTokens("seed")
 CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS)
 
@@ -106,18 +105,19 @@ class Api(FakeNodes):
         return [path.rpartition("/")[2] for path in paths]
 
 
-def healthy() -> Api:
+def healthy(nodes: Sequence[Node] = NODES) -> Api:
+    servers = nodes[:3]
     rows = [
         {
             "ID": f"id-{node.name}",
             "Description": {"Hostname": node.name},
             "Status": {"State": "ready"},
             "Spec": {"Role": node.swarm, "Availability": "active"},
-            "ManagerStatus": {"Reachability": "reachable", "Leader": node.name == "n2"}
+            "ManagerStatus": {"Reachability": "reachable", "Leader": node == nodes[1]}
             if node.swarm == "manager"
             else None,
         }
-        for node in NODES
+        for node in nodes
     ]
     api = Api(
         {
@@ -125,7 +125,7 @@ def healthy() -> Api:
             "/v1/operator/autopilot/health": {
                 "FailureTolerance": 1,
                 "Servers": [
-                    {"Name": n.name, "Healthy": True, "Voter": True, "LastTerm": 3} for n in SERVERS
+                    {"Name": n.name, "Healthy": True, "Voter": True, "LastTerm": 3} for n in servers
                 ],
             },
             "/v1/operator/raft/configuration": {
@@ -134,13 +134,15 @@ def healthy() -> Api:
                         "Node": n.name,
                         "Address": f"{n.address}:8300",
                         "Voter": True,
-                        "Leader": n.name == "n2",
+                        "Leader": n == nodes[1],
                     }
-                    for n in SERVERS
+                    for n in servers
                 ]
             },
-            "/v1/agent/members": [{"Name": n.name, "Addr": n.address, "Status": 1} for n in NODES],
-            "/v1/operator/keyring": [{"WAN": False, "NumNodes": 4, "Keys": {"k": 4}}],
+            "/v1/agent/members": [{"Name": n.name, "Addr": n.address, "Status": 1} for n in nodes],
+            "/v1/operator/keyring": [
+                {"WAN": False, "NumNodes": len(nodes), "Keys": {"k": len(nodes)}}
+            ],
             "answers_plain_rpc": False,
             "open_port 8501": {"open": False, "days": 200.0, "names": []},
             "anonymous GET": 403,
@@ -158,7 +160,7 @@ def healthy() -> Api:
             ],
         }
     )
-    for node in NODES:
+    for node in nodes:
         api.known.add(TOKENS.agent(node.name))
         is_manager = node.swarm == "manager"
         member: dict[str, Any] = {

@@ -1,0 +1,95 @@
+"""The requests of the checks, and the data in them, grow no faster than the number of nodes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from ipaddress import ip_address
+from typing import Any
+
+import pytest
+
+from provision.access.view import Answer, ClusterView, HttpRequest, HttpResponse, Node
+from provision.cluster.status import NodeStatus, ask_nodes
+from provision.verify.checks import consul, services, swarm, tls, versions
+from provision.verify.checks.base import Check
+from tests.unit.verify.test_checks import TOKENS, healthy
+
+CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS, *services.CHECKS, *tls.CHECKS, *versions.CHECKS)
+
+
+class CountedCluster:
+    """A healthy cluster that records the size of each request with its answer."""
+
+    def __init__(self, count: int) -> None:
+        self.nodes = [
+            Node(f"n{number:03}", str(ip_address("10.0.0.0") + number), *roles)
+            for number in range(1, count + 1)
+            for roles in [("manager", "server") if number <= 3 else ("worker", "client")]
+        ]
+        self.api = healthy(self.nodes)
+        self.api.bodies |= {
+            "/services?status=true": [],
+            "/v1/agent/self": {"Config": {"Version": "1.8.7", "Server": True}},
+            "open_port 2376": {"open": False},
+            "validity": [80, 90],
+        }
+        for node in self.nodes:
+            self.api.overrides[node.name, "/info"]["DockerRootDir"] = "/var/lib/docker"
+        self.sizes: list[int] = []
+
+    def view(self, *, all_pairs: bool = False) -> ClusterView:
+        return ClusterView(self.nodes, self, TOKENS, all_pairs=all_pairs)
+
+    def run(self, node: str, command: str, stdin: str = "") -> Answer:
+        return self._count(self.api.run, node, command, stdin)
+
+    def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        return self._count(self.api.probe, node, function, arguments)
+
+    def request(self, node: str, request: HttpRequest) -> HttpResponse:
+        return self._count(self.api.request, node, request)
+
+    def _count(self, method: Callable[..., Any], *arguments: Any) -> Any:
+        answer = method(*arguments)
+        self.sizes.append(len(json.dumps([arguments, answer])))
+        return answer
+
+
+def assert_linear(act: Callable[[ClusterView], None]) -> None:
+    small, medium, large = clusters = [CountedCluster(count) for count in (3, 30, 300)]
+    for cluster in clusters:
+        act(cluster.view())
+    assert 0 < len(medium.sizes) <= 10 * len(small.sizes)
+    assert len(large.sizes) <= 10 * len(medium.sizes)
+    assert sum(large.sizes) <= 10.5 * sum(medium.sizes)  # Addresses get longer.
+
+
+@pytest.mark.parametrize("check", CHECKS, ids=lambda check: check.name)
+def test_a_check_grows_linearly(check: Check) -> None:
+    def act(view: ClusterView) -> None:
+        assert check.findings(view) == []
+
+    assert_linear(act)
+
+
+def test_the_table_of_status_grows_linearly() -> None:
+    def act(view: ClusterView) -> None:
+        rows = [NodeStatus(node.name, node.address, "running", node.roles) for node in view.nodes]
+        assert not any(row.faults for row in ask_nodes(view, rows))
+
+    assert_linear(act)
+
+
+def test_a_lost_client_is_found_although_it_is_not_asked() -> None:
+    cluster = CountedCluster(30)
+    cluster.api.bodies["/v1/agent/members"][-1]["Status"] = 4
+    assert [finding.node for finding in consul.members.findings(cluster.view())] == ["n030"]
+    assert "n030" not in dict(cluster.api.requests)
+
+
+def test_every_node_lists_the_members_with_all_pairs() -> None:
+    cluster = CountedCluster(30)
+    cluster.api.overrides["n030", "/v1/agent/members"] = cluster.api.bodies["/v1/agent/members"][1:]
+    (finding,) = consul.members.findings(cluster.view(all_pairs=True))
+    assert str(finding).startswith("n001 is not alive in Consul according to n030")
