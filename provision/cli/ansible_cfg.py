@@ -59,6 +59,7 @@ _CONNECTION_VARIABLES = {
     "remote_port": "ansible_port",
     "ssh_args": "ansible_ssh_args",
     "ssh_common_args": "ansible_ssh_common_args",
+    "ssh_executable": "ansible_ssh_executable",
     "ssh_extra_args": "ansible_ssh_extra_args",
 }
 """Maps settings to the equivalent inventory variables."""
@@ -172,11 +173,14 @@ def _configure_duplicate_keys(context: click.Context, reaction: str) -> None:
     context.call_on_close(lambda: setattr(located, "report_duplicate_key", previous))
 
 
-def read_settings(environment: Mapping[str, str], *, trust_folder: bool = True) -> AnsibleSettings:
+def read_settings(
+    environment: Mapping[str, str], *, trust_folder: bool = True, warn: bool = True
+) -> AnsibleSettings:
     """Read the settings from ansible.cfg and the environment. Warn about unused ones.
 
     Parameters:
         trust_folder: read the current folder's ansible.cfg, which can name programs to run.
+        warn: print the warning about unused settings.
 
     Raises:
         UsageError: the file is not valid, or a value has the wrong type.
@@ -201,7 +205,7 @@ def read_settings(environment: Mapping[str, str], *, trust_folder: bool = True) 
         for name in sorted(UNUSED_VARIABLES & environment.keys())
         if not has_fixed_value(name.removeprefix("ANSIBLE_").lower(), environment[name])
     ]
-    if settings.unused:
+    if settings.unused and warn:
         click.echo(f"[WARNING]: provision does not use {', '.join(settings.unused)}", err=True)
     return settings
 

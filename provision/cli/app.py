@@ -13,11 +13,12 @@ from typing import Any
 
 import click
 
-from provision import __version__
-from provision.cli.context import Settings, common_options
+from provision import __version__, grouping
+from provision.cli.context import Settings, common_options, settings
 from provision.cli.deprecated import HIDDEN_COMMANDS, with_old_spellings
 from provision.cli.docker_group import join_docker_group
 from provision.cli.groups import LazyGroup, Table
+from provision.cluster.inventories import passwords
 from provision.errors import EXIT_ABORTED, ProvisionError, did_you_mean
 from provision.terminal import clean
 from provision.transport import lazy_invoke
@@ -108,6 +109,8 @@ def cli() -> None:
     provision verify            check that the cluster works
     provision play site.yml     run Ansible playbooks
     """
+    ctx = click.get_current_context()
+    ctx.with_resource(passwords.using(settings(ctx).passwords))
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
@@ -152,7 +155,10 @@ def run(arguments: list[str]) -> int:
         _show_error(*_explain_usage_error(error))
         return error.exit_code
     except ProvisionError as error:
-        message = options.with_cluster(error.render(ansible_layout=options.ansible_errors))
+        message = error.render(ansible_layout=options.ansible_errors)
+        if not options.verbosity:
+            message = grouping.condensed_error(message)
+        message = options.with_cluster(message)
         _show_error(message, label="[ERROR]:" if options.ansible_errors else "error:")
         if _wants_traceback(arguments):
             _show_traceback(error)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ def connection_options(function: F) -> F:
     """Add the connection options. ``passwords`` and ``ssh_arguments`` read some of them."""
     for option in reversed(_CONNECTION):
         function = option(function)
-    return function
+    return without_duplicates(function)
 
 
 def scheduler_options(function: F) -> F:

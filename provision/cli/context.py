@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision.cli.password_options import CommandPasswords, password_options
 from provision.errors import ProvisionError
 from provision.terminal import clean
 
@@ -46,6 +47,7 @@ class Settings:
         color: whether to print colors. None uses them only on a terminal.
         record: a record of the command for --html, or None without this option.
         ansible_errors: show the error that ends the command as ansible-playbook does.
+        passwords: the passwords of servers and vaults.
     """
 
     named: str | None = None
@@ -53,6 +55,7 @@ class Settings:
     color: bool | None = None
     record: CommandRecord | None = None
     ansible_errors: bool = False
+    passwords: CommandPasswords = field(default_factory=CommandPasswords)
     _warnings: set[str] = field(default_factory=set, init=False)
 
     @property
@@ -193,7 +196,8 @@ def color() -> bool | None:
 
 
 def common_options(function: F) -> F:
-    """Add --cluster, -v and --no-color."""
+    """Add --cluster, -v, --no-color and the options for passwords."""
+    function = password_options(lambda ctx: settings(ctx).passwords)(function)
     for option in (
         click.option(
             "--no-color",

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import delete_volumes_option
-from provision.cli.output import heading, steps, table
+from provision.cli.output import heading, node_table, steps
 from provision.cli.shape_options import pairs, request_from, shape_options, up_command
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -35,7 +35,9 @@ _OPTIONS = (
         help="Set an option of the driver. Repeatable.",
     ),
     click.option("--no-install", is_flag=True, help="Create machines without Docker and Consul."),
-    click.option("-y", "--yes", is_flag=True, help="Remove and demote nodes without asking."),
+    click.option(
+        "-y", "--yes", is_flag=True, help="Remove, demote and reconfigure nodes without asking."
+    ),
     delete_volumes_option,
     click.option(
         "--timeout",
@@ -63,12 +65,13 @@ def up_arguments(
     project, shape = settings(ctx).project, dict(options)
     if shape["servers"]:  # They replace those of provision.yaml.
         project = dataclasses.replace(project, servers=())
+    settings(ctx).passwords.is_adopting = bool(shape["servers"] or project.servers)
     driver_options = pairs(shape.pop("driver_options"), "--driver-option")
     arguments = {
         "driver": shape.pop("driver") or project.driver,
         "driver_options": {**project.driver_options, **driver_options},
         "install": not shape.pop("no_install"),
-        "variables": parse_extra_vars(shape.pop("extra_vars")),
+        "variables": cluster_extra_vars(shape.pop("extra_vars")),
         "project": project,
     }
     return request_from(shape, project), arguments
@@ -100,7 +103,7 @@ def command(
 
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
-    result = plan(settings(ctx).workspace, name, request, **arguments)
+    result = plan(settings(ctx).workspace, name, request, **arguments, progress=_show_waits)
     if result.reduces:
         settings(ctx).refuse_loss()
     if as_json:
@@ -109,9 +112,16 @@ def command(
         show(name, result)
         for effect in result.effects:
             click.echo(str(effect))
+        for line in (*result.addresses, *(f"warning: {text}" for text in result.warnings)):
+            click.echo(clean(str(line)))
         if commands := _next_steps(result, options):
             steps(commands)
     return 3 if exit_on_change and result.changes else 0
+
+
+def _show_waits(machine: str, line: str) -> None:
+    if line.startswith("note: waiting"):
+        click.echo(clean(f"note: {machine}: {line.removeprefix('note: ')}"), err=True)
 
 
 def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -156,7 +166,8 @@ def show(name: str, plan: Plan) -> None:
     if not plan.changes:
         click.echo("nothing would change")
         return
-    verbs_by_phase = {
+    verbs_by_phase: dict[str, Sequence[str]] = {"Inventory": ("apply",)}
+    verbs_by_phase |= {
         phase.title: phase.changes for phase in phases(has_consul=plan.new.has_consul)
     }
     verbs_by_phase |= {"Bootstrap": ("update",), "Versions": ("version",)}
@@ -167,7 +178,7 @@ def show(name: str, plan: Plan) -> None:
         for change in plan.changes
         if change.verb in verbs
     ]
-    table(("PHASE", "CHANGE", "NODE", ""), rows)
+    node_table(("PHASE", "CHANGE", "NODE", ""), rows, name_all=plan.reduces)
     if cost := plan.cost():
         click.echo(cost)
     for variable, values in plan.variables.items():
@@ -196,6 +207,18 @@ def _document(name: str, plan: Plan) -> dict[str, Any]:
         "variables": {
             variable: {"old": old, "new": new} for variable, (old, new) in plan.variables.items()
         },
+        "addresses": {
+            server.node: {
+                "cluster_address": server.cluster_address,
+                "listen_address": server.listen_address,
+                "interfaces": [
+                    {"name": address.interface, "address": str(address.ip)}
+                    for address in server.addresses
+                ],
+            }
+            for server in plan.addresses
+        },
+        "warnings": list(plan.warnings),
         "effects": [
             {
                 "effect": effect.verb,

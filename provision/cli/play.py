@@ -171,7 +171,8 @@ def command(
     settings(ctx).ansible_errors = True
     dask_cluster = scheduler_from(scheduler, scheduler_ca, scheduler_cert, scheduler_key)
     configured = ansible_settings()
-    vault = vault_from(vault_files, vault_ids, ask_vault_pass)
+    given = settings(ctx).passwords  # from the options before the command's name
+    vault = given.vault or vault_from(vault_files, vault_ids, ask_vault_pass)
     values["extra_vars"] = parse_extra_vars(extra_vars, vault)
     configured.set_defaults(values)
     reader = PlaybookReader(playbooks, vault, configured, values["extra_vars"], strict)
@@ -203,6 +204,7 @@ def command(
         listing.show(reader.playbooks(), hosts=list_hosts, tasks=list_tasks, tags=list_tags)
         _show_findings(reader.deferred)
         return 0
+    values.update(password=given.password, become_password=given.become_password)
     values.update(passwords(values))
     from provision.cluster.workspace import pending_handlers_file
     from provision.transport.pool import SessionPool

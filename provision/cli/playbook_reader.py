@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import AnsibleSettings
+from provision.cli.inventory import add_users_inventories
 from provision.errors import DataError, PlaybookError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.variable_files import read_yaml
@@ -75,6 +76,7 @@ class PlaybookReader:
             merges=self._configured.get("hash_behaviour") == "merge",
             group_names=self._configured.get("transform_invalid_group_chars", "ignore"),
         )
+        add_users_inventories(inventory)
         self._variables["groups"] = inventory.groups_map()
         for warning in inventory.warnings:
             click.echo(f"[WARNING]: {warning}", err=True)

@@ -72,7 +72,8 @@ def command(
         )
     configured = ansible_settings()
     common = settings(ctx)
-    vault = vault_from((), (), ask_vault_pass=False)
+    given = common.passwords
+    vault = given.vault or vault_from((), (), ask_vault_pass=False)
     selected_sources = list(sources) or default_sources(common)
     inventory = configured_inventory(selected_sources, vault=vault)
     if not inventory.match(pattern):
@@ -85,7 +86,8 @@ def command(
         become=become or configured.get("become", False),
         become_user=configured.get("become_user"),
         become_method=configured.get("become_method"),
-        become_password=configured.get("become_pass"),
+        password=given.for_login(str(Path.cwd())),
+        become_password=given.for_become(str(Path.cwd())),
         remote_user=configured.get("remote_user"),
         private_key=configured.get("private_key_file"),
         host_key_checking=configured.get("host_key_checking", True),

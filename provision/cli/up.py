@@ -9,7 +9,7 @@ import click
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.operation import consent
-from provision.cli.output import heading, steps, table
+from provision.cli.output import heading, node_table, steps
 from provision.cli.plan import show, up_arguments, up_options
 from provision.terminal import quantity
 
@@ -38,6 +38,9 @@ def command(
     resize the cluster. Nodes that are no longer needed are drained, removed from the swarm and
     Consul, and destroyed. If a service or container uses a volume on them, this needs
     --delete-volumes. `provision plan` shows all changes beforehand.
+
+    A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
+    variables of an inventory apply to this and all later commands.
     """
     from provision.cli.console import open_output
     from provision.cluster.up import up
@@ -75,7 +78,7 @@ def _show(result: Up, *, installed: bool) -> None:
     def change(name: str) -> str:
         return result.machines[name].replace("running", "")
 
-    table(
+    node_table(
         ("NODE", "ADDRESS", "ROLES", ""),
         [(node.name, node.address, node.roles, change(node.name)) for node in cluster.nodes],
     )

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision.cluster.inventories import passwords
 from provision.errors import DataError, Location, PlaybookError, UsageError
 
 if TYPE_CHECKING:
@@ -41,6 +42,18 @@ def parse_extra_vars(values: tuple[str, ...], vault: Vault | None = None) -> dic
     variables: dict[str, Any] = {}
     for value in values:
         variables.update(_parse(value, vault))
+    return variables
+
+
+def cluster_extra_vars(values: tuple[str, ...]) -> dict[str, Any]:
+    """Return the variables of -e for a cluster's command, whose connections use them too.
+
+    Raises:
+        UsageError, DataError: see ``parse_extra_vars``.
+    """
+    given = passwords.current()
+    variables = parse_extra_vars(values, given.for_vault(str(Path.cwd()))) if values else {}
+    given.variables = variables
     return variables
 
 

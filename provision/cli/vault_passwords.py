@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.cli.ansible_cfg import ansible_settings, read_settings
+from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings, read_settings
+from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ def vault_options(function: F) -> F:
         ),
     ):
         function = option(function)
-    return function
+    return without_duplicates(function)
 
 
 def vault_from(
@@ -71,10 +72,20 @@ def vault_from(
         configured = (
             ansible_settings() if trust_folder else read_settings(os.environ, trust_folder=False)
         )
-        vault_ids = configured.get("vault_identity_list", ())
-        ask_vault_pass = configured.get("ask_vault_pass", False)
-        file = configured.get("vault_password_file")
-        vault_files = (file,) if file else ()
+        return configured_vault(configured)
+    return _vault(vault_files, vault_ids, ask_vault_pass)
+
+
+def configured_vault(configured: AnsibleSettings) -> Vault | None:
+    """Return a vault with the passwords that ansible.cfg names, or None. See ``vault_from``."""
+    file = configured.get("vault_password_file")
+    vault_ids = configured.get("vault_identity_list", ())
+    return _vault((file,) if file else (), vault_ids, configured.get("ask_vault_pass", False))
+
+
+def _vault(
+    vault_files: tuple[str, ...], vault_ids: tuple[str, ...], ask_vault_pass: bool
+) -> Vault | None:
     sources: list[tuple[str, str]] = []
     for vault_id in vault_ids:
         name, _, source = vault_id.rpartition("@")

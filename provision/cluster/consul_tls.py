@@ -14,6 +14,7 @@ from provision.cluster import certificates
 from provision.cluster.certificates import Pair
 from provision.cluster.cluster import Cluster
 from provision.cluster.docker_tls import RENEW_BEFORE, Expiry, TlsFiles, Write, refuse_lost_key
+from provision.cluster.node_variables import setting
 from provision.errors import UsageError
 from provision.inventory import load_inventory
 from provision.located import dump_data
@@ -146,10 +147,7 @@ def expiries(cluster: Cluster) -> list[Expiry]:
 
 
 def _datacenter(cluster: Cluster) -> str:
-    inventory = cluster.inventory()
-    host = next(iter(inventory.match("all")), None)
-    variables = inventory.variables(host) if host else {}
-    return str({**variables, **cluster.variables}.get("consul_datacenter", DATACENTER))
+    return str(setting(cluster, cluster.declaration.names[0], "consul_datacenter", DATACENTER))
 
 
 def _is_current(pair: Pair, authority: Pair) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -13,6 +14,7 @@ from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.docker_context import remove_context
 from provision.cluster.former_servers import Departure
 from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes import saved_volumes
 from provision.cluster.project_links import unlinked
 from provision.cluster.survey import owner
@@ -21,7 +23,7 @@ from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.look import look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import autolock
-from provision.errors import DataError, MachineError, UsageError
+from provision.errors import DataError, MachineError, ProvisionError, UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.driver import DockerDriver
 from provision.machines.driver import Driver, Machine, Progress
@@ -85,6 +87,7 @@ def down(
             _forget(store)
             return []
         servers = [machine.name for machine in machines if machine.driver == "static"]
+        _read_inventories(cluster, progress)
         is_shown = bool(servers) or accept is not None
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
         departure = Departure.plan(cluster, sessions, survey, servers)
@@ -125,6 +128,21 @@ def down(
     return names
 
 
+def _read_inventories(cluster: Cluster, progress: Progress) -> None:
+    """Continue without the user's inventories if they are unreadable, and `down` can do without."""
+    try:
+        require_readable(cluster)
+    except ProvisionError as error:
+        nodes = cluster.declaration.nodes
+        if any("consul_data_dir" in node.inventory_variables for node in nodes):
+            error.hint = f"{error.hint}; --forget removes only this workspace's files"
+            raise
+        progress("", f"warning: continuing without the inventory: {error.message}")
+        cluster.declaration = cluster.declaration.with_nodes(
+            dataclasses.replace(node, inventory="", inventory_variables=()) for node in nodes
+        )
+
+
 def _look(
     cluster: Cluster, sessions: SessionPool, machines: Sequence[Machine], *, is_shown: bool
 ) -> Survey:
@@ -136,8 +154,8 @@ def _look(
     if not is_shown:
         parts = ["owner"]
         skip |= {machine.name: "" for machine in machines if machine.driver == "docker"}
-    survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
     try:
+        survey = look(cluster, sessions, parts=parts, skip=skip, endpoints=endpoints)
         if any(name in cluster.endpoints for name in servers):
             owner.refuse_lost_secrets(cluster)
         _refuse_replaced_containers(cluster, machines)

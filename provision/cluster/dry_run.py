@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.inventories.merged import encrypted_names
+from provision.cluster.inventories.source import LostInventory
+from provision.cluster.node_variables import written_variables
 from provision.cluster.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.project_file import role_variables
 from provision.cluster.survey.changes import Change
-from provision.cluster.survey.variables import declared_variables
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from provision.terminal import quantity
 from provision.transport.session import Sessions
@@ -69,14 +71,23 @@ class _Results:
 
 
 def changed_variables(before: Cluster, after: Cluster) -> dict[str, tuple[Any, Any]]:
-    """Return the old and new value of each variable that ``provision.yaml`` or ``-e`` changes.
+    """Return the old and new value of each variable that the command changes.
 
     None stands for a variable that is not set. Values that may be secret are hidden.
     """
     node = next(iter(before.endpoints), "")
-    old, new = declared_variables(before, node), declared_variables(after, node)
+    try:
+        old, new = written_variables(before, node), written_variables(after, node)
+    except LostInventory:  # The old values are unknown.
+        return {}
+    may_be_secret = {
+        name
+        for cluster in (before, after)
+        for name in encrypted_names(cluster.store, cluster.declaration)
+    }
     names = sorted(name for name in old.keys() | new.keys() if old.get(name) != new.get(name))
     specs = {name: spec for role in _ROLES if names for name, spec in role_variables(role).items()}
+    specs = {name: spec for name, spec in specs.items() if name not in may_be_secret}
     return {
         name: (_shown(old.get(name), specs.get(name)), _shown(new.get(name), specs.get(name)))
         for name in names

@@ -12,7 +12,8 @@ from typing import Any, ClassVar, Self
 from provision import deprecation
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster import consul_tls, ownership
-from provision.cluster.cluster import Cluster, call_module, target
+from provision.cluster.cluster import Cluster, call_module
+from provision.cluster.node_variables import require_readable, setting
 from provision.cluster.playbooks import run_playbooks
 from provision.errors import MachineError
 from provision.runner.events import Subscriber
@@ -100,6 +101,7 @@ class Operation:
             if complete:
                 cluster.require_machines()
             if exclusive:
+                require_readable(cluster)
                 ownership.require_owner(cluster, sessions)
                 consul_tls.ensure(cluster)
             yield cls(cluster, sessions, progress, subscribers)
@@ -139,9 +141,8 @@ class Operation:
             MachineError: the module failed.
             Unreachable: the node does not answer.
         """
-        endpoint = self.cluster.endpoints[node.name]
-        destination = target(node.name, endpoint, self.cluster.store.known_hosts)
-        result = call_module(self.sessions, destination, module, args, timeout)
+        machine, become = self.cluster.target(node.name), self.cluster.become(node.name)
+        result = call_module(self.sessions, machine, module, args, timeout, become)
         if result.get("failed"):
             raise MachineError(str(result.get("msg", f"{module} failed")), host=node.name)
         return result
@@ -207,9 +208,7 @@ class ConsulOperation(Operation):
 
 def data_directory(cluster: Cluster, node: Node) -> str:
     """Return Consul's data directory on a node, quoted for a shell."""
-    inventory = cluster.inventory()
-    hosts = inventory.match(node.name)
-    return shlex.quote(str(inventory.variables(hosts[0]).get("consul_data_dir", _DEFAULT_DATA_DIR)))
+    return shlex.quote(str(setting(cluster, node.name, "consul_data_dir", _DEFAULT_DATA_DIR)))
 
 
 @dataclass(frozen=True, slots=True)

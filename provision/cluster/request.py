@@ -46,6 +46,7 @@ class ClusterRequest:
         named: machines to add or to update, such as existing servers. ``apply`` sets their index.
         managers: the number of managers, which must be odd.
         manager_names: exactly these managers, in place of ``managers``. Their number may be even.
+        roles: the roles that inventories declare, by node. The other fields must agree with them.
         cpus, memory, disk, image: see ``NodeDefaults``.
         release: the Debian release of new nodes, in place of ``image``.
         node_releases: maps the names or numbers of nodes to their Debian releases.
@@ -58,6 +59,7 @@ class ClusterRequest:
     named: Sequence[DeclaredNode] = ()
     managers: int | None = None
     manager_names: Collection[str] = ()
+    roles: Mapping[str, str] = field(default_factory=dict)
     cpus: float | None = None
     memory: int | None = None
     disk: int | None = None
@@ -110,6 +112,13 @@ def apply(
         _refuse_changed_machines(existing, declaration)
     if request.manager_names:
         declaration = declaration.with_managers(request.manager_names)
+    for node in declaration.nodes:
+        if (role := request.roles.get(node.name, node.role)) != node.role:
+            raise UsageError(
+                f"{node.name} is requested as a {node.role}, but the inventory has it in "
+                f"swarm_{role}s",
+                hint="change the inventory's groups, or the names of the managers",
+            )
     for name, availability in request.availability.items():
         declaration = declaration.with_availability(name, availability)
     for name, labels in request.labels.items():
@@ -306,6 +315,8 @@ def _managers(
         )
     if count is not None and count > len(names):
         raise too_many_managers(count, len(names))
+    if request.roles.keys() & set(names):
+        return _managers_with_roles(names, request, existing)
     # Without machines, the roles of an attempt count only while its nodes stay the same.
     if present is None or (existing is None and names != present.names):
         return names[: count or default_managers(len(names))]
@@ -315,6 +326,33 @@ def _managers(
             count -= 1
     managers = {node.name for node in present.managers}
     return sorted(names, key=lambda name: name not in managers)[:count]
+
+
+def _managers_with_roles(
+    names: Sequence[str], request: ClusterRequest, existing: Declaration | None
+) -> list[str]:
+    """Return the declared managers, and those among the nodes that have no declared role."""
+    declared = [name for name in names if request.roles.get(name) == "manager"]
+    present = {node.name for node in existing.managers} if existing else set()
+    free = sorted((n for n in names if n not in request.roles), key=lambda n: n not in present)
+    if request.managers is None:
+        managers = [*declared, *(name for name in free if name in present)]
+        if managers := managers or free[: default_managers(len(free))]:
+            return managers
+        raise UsageError(
+            "the inventory declares only workers, but a cluster needs a manager",
+            hint="move 1, 3 or 5 hosts to swarm_managers and consul_servers",
+        )
+    if not 0 <= request.managers - len(declared) <= len(free):
+        workers = len(names) - len(declared) - len(free)
+        raise UsageError(
+            f"the cluster cannot have {quantity(request.managers, 'manager')}, because the "
+            f"inventory declares {quantity(len(declared), 'manager')} and "
+            f"{quantity(workers, 'worker')}",
+            hint="omit --managers and `managers` in provision.yaml, or change the groups "
+            "swarm_managers and swarm_workers",
+        )
+    return [*declared, *free][: request.managers]
 
 
 def _refuse_changed_machines(present: Declaration, new: Declaration) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from provision.access.view import Finding, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import declared_variables
 from provision.errors import UsageError
 from provision.transport.session import Sessions
 
@@ -27,13 +28,8 @@ def refuse_dependent_settings(cluster: Cluster) -> None:
     """Raise UsageError if a cluster without Consul has variables that need Consul."""
     if cluster.has_consul:
         return
-    variable_sets = [cluster.variables]
-    if cluster.store.inventory.exists():
-        inventory = cluster.inventory()
-        variable_sets += [
-            {**inventory.variables(host), **cluster.variables} for host in inventory.match("all")
-        ]
-    for variables in variable_sets:
+    for node in cluster.declaration.names:
+        variables = declared_variables(cluster, node)
         names = [
             name
             for name in _DEPENDENT_SWITCHES

@@ -11,9 +11,9 @@ import hmac
 import os
 from binascii import Error as HexError
 from binascii import hexlify, unhexlify
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from functools import lru_cache
+from functools import cached_property, lru_cache
 
 from provision.errors import DataError
 
@@ -120,6 +120,18 @@ class Vault:
         version = "1.1;AES256" if name == DEFAULT_ID else f"1.2;AES256;{name}"
         lines = [body[n : n + _LINE_LENGTH] for n in range(0, len(body), _LINE_LENGTH)]
         return "\n".join([f"{HEADER};{version}", *lines]) + "\n"
+
+
+class LazyVault(Vault):
+    """A vault that gets its passwords on first use, because that may run a script or ask."""
+
+    def __init__(self, read: Callable[[], Vault | None]) -> None:
+        self._read = read
+
+    @cached_property
+    def secrets(self) -> dict[str, bytes]:  # type: ignore[override]
+        vault = self._read()
+        return vault.secrets if vault else {}
 
 
 def decode(plain: bytes) -> str:

@@ -16,6 +16,7 @@ from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
+from provision.cluster.node_variables import setting
 from provision.errors import MachineError, UsageError
 from provision.transport.pool import SessionPool
 
@@ -128,8 +129,7 @@ def _target(cluster: Cluster, drills: Sequence[Drill], name: str | None) -> Node
 
 def require_allowed(cluster: Cluster) -> None:
     """Raise UsageError if the cluster's variables do not allow drills."""
-    inventory = cluster.inventory()
-    values = {str(inventory.variables(host).get("drills")) for host in inventory.match("all")}
+    values = {str(setting(cluster, name, "drills")) for name in cluster.endpoints}
     if values != {OPT_IN_VALUE}:
         raise UsageError(
             f"cluster '{cluster.name}' does not allow drills, which interrupt its services",

@@ -11,6 +11,7 @@ from provision.cluster.inventories import names, passwords, source
 from provision.cluster.inventories.logins import first_inventory
 from provision.inventory import Host, Inventory, load_inventory
 from provision.inventory.inventory import Layers
+from provision.inventory.vault import HEADER, is_encrypted
 from provision.machines.store import ClusterStore
 from provision.runner.connections import resolver
 
@@ -41,14 +42,7 @@ def add_to(inventory: Inventory, store: ClusterStore, declaration: Declaration) 
     sources = read_all(store, declaration)
     if not sources:
         return
-    for path, theirs in sources.items():
-        members = {node.name for node in declaration.nodes if node.inventory == path}
-        members &= inventory.hosts.keys() & theirs.hosts.keys()
-        for name in members:
-            inventory.hosts[name].source = theirs.hosts[name].source  # for inventory_dir
-        for group, hosts in theirs.groups_map().items():
-            if group not in ("all", "ungrouped", *names.ROLE_GROUPS):
-                inventory.add_group(str(group), [str(name) for name in hosts if name in members])
+    _add_groups(inventory, declaration, sources)
     base = {node.name: layers_of(node, sources) for node in declaration.nodes}
 
     def with_base(host: Host, own: Layers) -> Layers:
@@ -60,6 +54,33 @@ def add_to(inventory: Inventory, store: ClusterStore, declaration: Declaration) 
         ]
 
     inventory.change_layers(with_base)
+
+
+def add_planned_nodes(inventory: Inventory, store: ClusterStore, declaration: Declaration) -> None:
+    """Add the declared nodes that are not saved yet to the cluster's inventory."""
+    if planned := [node for node in declaration.nodes if node.name not in inventory.hosts]:
+        for node in planned:
+            inventory.add_host(node.name, _role_groups(node))
+        _add_groups(inventory, declaration, read_all(store, declaration))
+
+
+def _role_groups(node: DeclaredNode) -> tuple[str, str]:
+    if node.is_manager:
+        return names.MANAGERS, names.CONSUL_SERVERS
+    return names.WORKERS, names.CONSUL_CLIENTS
+
+
+def _add_groups(
+    inventory: Inventory, declaration: Declaration, sources: Mapping[str, Inventory]
+) -> None:
+    for path, theirs in sources.items():
+        members = {node.name for node in declaration.nodes if node.inventory == path}
+        members &= inventory.hosts.keys() & theirs.hosts.keys()
+        for name in members:
+            inventory.hosts[name].source = theirs.hosts[name].source  # for inventory_dir
+        for group, hosts in theirs.groups_map().items():
+            if group not in ("all", "ungrouped", *names.ROLE_GROUPS):
+                inventory.add_group(str(group), [str(name) for name in hosts if name in members])
 
 
 def read_all(store: ClusterStore, declaration: Declaration) -> dict[str, Inventory]:
@@ -87,16 +108,42 @@ def layers_of(node: DeclaredNode, sources: Mapping[str, Inventory]) -> Layers:
     if not sources:
         return []
     first, own = next(iter(sources.values())), sources.get(node.inventory)
-    host = own.hosts.get(node.name) if own else None
+
+    def layers_in(inventory: Inventory) -> Layers:
+        groups = [inventory.groups[name] for name in _role_groups(node) if name in inventory.groups]
+        host = inventory.hosts.get(node.name) if inventory is own else None
+        with source.without_excerpts():
+            return inventory.layers(host or Host("", groups))
+
     layers: Layers = []
-    with source.without_excerpts():
-        if host is None or own is not first:
-            roles = names.ROLE_GROUPS[0::2] if node.is_manager else names.ROLE_GROUPS[1::2]
-            stand_in = Host("", [first.groups[name] for name in roles if name in first.groups])
-            layers += [(label, _without(v, names.PASSWORDS)) for label, v in first.layers(stand_in)]
-        if own and host:
-            layers += own.layers(host)
+    if own is not first:
+        layers += [(label, _without(v, names.PASSWORDS)) for label, v in layers_in(first)]
+    if own is not None:
+        layers += layers_in(own)
     return [(label, _without(variables, _LEFT_OUT)) for label, variables in layers]
+
+
+def encrypted_names(store: ClusterStore, declaration: Declaration) -> set[str]:
+    """Return the names of the variables whose values may come from a vault."""
+    sources = read_all(store, declaration)
+
+    def is_encrypted_file(path: str) -> bool:
+        return Path(path).is_file() and is_encrypted(Path(path).read_bytes())
+
+    def is_encrypted_layer(label: str) -> bool:
+        if not label.endswith("(inventory)"):
+            return is_encrypted_file(label)
+        files = (file for path in sources for file in (path, *map(str, Path(path).rglob("*"))))
+        return any(is_encrypted_file(file) for file in files if "_vars/" not in file)
+
+    layers = dict(layer for node in declaration.nodes for layer in layers_of(node, sources))
+    return {
+        name
+        for label, variables in layers.items()
+        if (is_secret := is_encrypted_layer(label)) or HEADER in str(variables)
+        for name, value in variables.items()
+        if is_secret or HEADER in str(value)
+    }
 
 
 def _has_settings(node: DeclaredNode) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 MANAGERS, WORKERS = "swarm_managers", "swarm_workers"
 CONSUL_SERVERS, CONSUL_CLIENTS = "consul_servers", "consul_clients"
 ROLE_GROUPS = (MANAGERS, WORKERS, CONSUL_SERVERS, CONSUL_CLIENTS)
@@ -53,3 +55,8 @@ def is_setting(name: str) -> bool:
     """Return whether the shipped roles or the commands may read an inventory's variable."""
     is_known = name.partition("_")[0] in _ROLES or name in ("cluster_no_proxy", "drills")
     return is_known and name not in GENERATED and name not in DECLARED
+
+
+def recorded(variables: Iterable[str]) -> tuple[str, ...]:
+    """Return the names for ``DeclaredNode.inventory_variables``."""
+    return tuple(sorted({str(name) for name in variables if is_setting(name) or name in PASSWORDS}))

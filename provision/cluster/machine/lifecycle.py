@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import ExitStack
 
+from provision.access.agent_nodes import PasswordRefused
 from provision.cluster import docker_tls, ownership, servers
 from provision.cluster.cluster import Cluster
 from provision.cluster.creation import on_each_machine, raise_failures
 from provision.cluster.grants import Grants
+from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
 from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.removal import forget
@@ -128,10 +130,11 @@ def remove_all(
 
 
 def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> list[Effect]:
+    refuse_succession(cluster.store, cluster.declaration, names)
     try:
         with SessionPool() as sessions:
             survey = look_at_machines(cluster, sessions, parts=["engine"], disks=names)
-    except MachineError as error:  # The driver is broken.
+    except (MachineError, PasswordRefused) as error:  # such as a broken driver
         if not force:
             raise
         survey = Survey(silent=dict.fromkeys(names, error.message))

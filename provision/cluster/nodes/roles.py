@@ -9,6 +9,7 @@ from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.cluster import consul_tls
 from provision.cluster.consul import departure as consul_departure
+from provision.cluster.inventories.roles import refuse_promotion
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
@@ -22,8 +23,10 @@ def promote(operation: Operation, node: Node) -> None:
     The same nodes have both roles, so that both quorums depend on the same nodes.
 
     Raises:
+        UsageError: an inventory declares the node as a worker.
         MachineError: a step failed. Run the same command again to continue.
     """
+    refuse_promotion(operation.cluster.store, operation.cluster.declaration.node(node.name))
     parts = cluster_state(operation).parts
     cluster = operation.cluster
     cluster.declaration = cluster.declaration.with_role(node.name, "manager")

@@ -41,6 +41,9 @@ def adapt(cluster: Cluster, survey: Survey, request: ClusterRequest) -> None:
     """Declare the roles and availabilities that new servers have in their swarm.
 
     What the user has requested wins. A requested number of managers prefers the present ones.
+
+    Raises:
+        UsageError: an inventory declares another role than a server has in its swarm.
     """
     swarm = _swarm_of_servers(survey)
     if swarm is None:
@@ -51,14 +54,23 @@ def adapt(cluster: Cluster, survey: Survey, request: ClusterRequest) -> None:
         for name, row in swarm.members.items()
         if survey.nodes[name].is_new and name in declaration.names
     }
+    for name, spec in specs.items():
+        if request.roles.get(name, spec["Role"]) != spec["Role"]:
+            verb = "demote" if spec["Role"] == "manager" else "promote"
+            raise _refusal(
+                f"{name} is a {spec['Role']} of its swarm, but the inventory has it in "
+                f"swarm_{request.roles[name]}s",
+                f"move it to swarm_{spec['Role']}s, or run `docker node {verb}` for it",
+            )
     # In a new cluster, all other roles are only defaults.
-    managers = [
+    managers = [name for name in declaration.names if request.roles.get(name) == "manager"]
+    managers += [
         node.name for node in declaration.managers if _is_established(cluster, survey, node.name)
     ]
     managers += [name for name, spec in specs.items() if spec["Role"] == "manager"]
     if request.managers:
-        managers = [*managers, *(n for n in declaration.names if n not in managers)]
-        managers = managers[: request.managers]
+        managers += [name for name in declaration.names if name not in request.roles]
+        managers = list(dict.fromkeys(managers))[: request.managers]
     if managers and not request.manager_names:
         declaration = declaration.with_managers(managers)
     for name, spec in specs.items():

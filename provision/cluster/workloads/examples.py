@@ -14,6 +14,7 @@ from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package, add_wheel
 from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.project_file import FILE
 from provision.errors import UsageError
 from provision.resources import resource
@@ -86,9 +87,8 @@ def require(cluster: Cluster, example: Example) -> None:
     """
     if not example.needs_catalog:
         return
-    inventory = cluster.inventory()
-    for host in inventory.match("all"):
-        variables = inventory.variables(host)
+    for host in cluster.nodes:
+        variables = declared_variables(cluster, host.name)
         if variables.get("consul_enabled") is False:
             cluster.require_consul()
         # The consul role also registers services if monitoring is enabled.

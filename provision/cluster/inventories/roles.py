@@ -1,0 +1,79 @@
+"""Turn the groups of an inventory into the roles of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from provision.cluster.declaration import Declaration, DeclaredNode
+from provision.cluster.inventories import source
+from provision.cluster.inventories.names import (
+    CONSUL_CLIENTS,
+    CONSUL_SERVERS,
+    MANAGERS,
+    ROLE_GROUPS,
+    WORKERS,
+)
+from provision.errors import Location, UsageError
+from provision.inventory import Host, Inventory
+from provision.machines.store import ClusterStore
+
+
+def members(inventory: Inventory) -> list[Host]:
+    """Return the hosts in the groups of roles, or all hosts if these groups are empty."""
+    groups = inventory.groups_map()
+    listed = {name for group in ROLE_GROUPS for name in groups.get(group, ())}
+    return [host for host in inventory.hosts.values() if host.name in listed or not listed]
+
+
+def role_of(inventory: Inventory, name: str, *, has_consul: bool) -> str | None:
+    """Return ``manager`` or ``worker`` for a host, or None if it is in no group of a role.
+
+    Raises:
+        UsageError: a cluster cannot give the host the roles of its groups.
+    """
+    groups = inventory.group_names(inventory.hosts[name])
+    uses_consul = has_consul and any(
+        inventory.groups_map().get(group) for group in (CONSUL_SERVERS, CONSUL_CLIENTS)
+    )
+    swarm = [group for group in (MANAGERS, WORKERS) if group in groups]
+    consul = [group for group in (CONSUL_SERVERS, CONSUL_CLIENTS) if group in groups]
+    if not swarm and not consul:
+        return None
+    expected = [CONSUL_SERVERS if swarm == [MANAGERS] else CONSUL_CLIENTS]
+    if len(swarm) != 1 or (uses_consul and consul != expected):
+        raise _impossible(inventory, name, [*swarm, *consul])
+    return "manager" if swarm == [MANAGERS] else "worker"
+
+
+def _impossible(inventory: Inventory, name: str, groups: Collection[str]) -> UsageError:
+    return UsageError(
+        f"{name} is {'only ' if len(groups) == 1 else ''}in {' and '.join(groups)}, but a node is "
+        "either a manager and a Consul server, or a worker and a Consul client",
+        at=Location(inventory.sources[0]),
+        hint=f"put it into {MANAGERS} and {CONSUL_SERVERS}, or into {WORKERS} and "
+        f"{CONSUL_CLIENTS}; `provision play playbooks/site.yml` allows other combinations",
+    )
+
+
+def refuse_promotion(store: ClusterStore, node: DeclaredNode) -> None:
+    """Raise UsageError if the inventory declares a node as a worker."""
+    if not node.inventory or node.is_manager:
+        return
+    try:
+        inventory = source.of_cluster(store, node.inventory)
+    except source.LostInventory:
+        return
+    if node.name in inventory.groups_map().get(WORKERS, ()):
+        raise UsageError(
+            f"{node.name} cannot become a manager, because {node.inventory} has it in {WORKERS}",
+            hint=f"move it to {MANAGERS} and {CONSUL_SERVERS} there, and run `provision up`",
+        )
+
+
+def refuse_succession(
+    store: ClusterStore, declaration: Declaration, leaving: Collection[str]
+) -> None:
+    """Raise UsageError if a declared worker would succeed the last manager."""
+    staying = [node for node in declaration.nodes if node.name not in leaving]
+    if staying and not any(node.is_manager for node in staying):
+        refuse_promotion(store, staying[0])

@@ -1,0 +1,107 @@
+"""The variables that the playbooks would see on a node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.inventories import names
+from provision.errors import TemplateError
+
+if TYPE_CHECKING:
+    from provision.inventory import Host, Inventory
+
+
+def declared_variables(cluster: Cluster, name: str) -> dict[str, Any]:
+    """Return a node's variables from the inventories, ``provision.yaml`` and ``-e``.
+
+    The roles' defaults are not included. Settings are rendered, unless they need facts or these
+    defaults. The node does not have to exist yet.
+
+    Raises:
+        ProvisionError: an inventory cannot be read, or a setting cannot be decrypted.
+    """
+    inventory, host = _find(cluster, name)
+    variables = {**inventory.variables(host), **cluster.variables}
+    if templates := [key for key in variables if names.is_setting(key) and _is_raw(variables[key])]:
+        from provision.cluster.inventories.source import without_excerpts
+        from provision.templating.undefined import Undecryptable
+
+        scope = _scope(cluster, inventory, host)
+        for key in templates:
+            try:
+                with without_excerpts():
+                    variables[key] = scope[key]
+            except Undecryptable:
+                raise
+            except TemplateError:
+                continue
+    return variables
+
+
+def written_variables(cluster: Cluster, name: str) -> dict[str, Any]:
+    """Return the variables of ``declared_variables`` without rendering or decrypting values."""
+    inventory, host = _find(cluster, name)
+    return {**inventory.variables(host), **cluster.variables}
+
+
+def setting(cluster: Cluster, name: str, variable: str, default: Any = None) -> Any:
+    """Return a variable of a node that provision itself needs.
+
+    Raises:
+        ProvisionError: an inventory cannot be read, or the variable cannot be rendered.
+    """
+    from provision.cluster.inventories.source import without_excerpts
+
+    inventory, host = _find(cluster, name)
+    value = {**inventory.variables(host), **cluster.variables}.get(variable, default)
+    if not _is_raw(value):
+        return value
+    try:
+        with without_excerpts():
+            return _scope(cluster, inventory, host)[variable]
+    except TemplateError as error:
+        error.message = f"{variable} cannot be rendered: {error.message}"
+        error.hint = error.hint or "use only variables of the inventory in it, and no facts"
+        raise
+
+
+def require_readable(cluster: Cluster) -> None:
+    """Raise the errors of ``declared_variables`` now, and not in the middle of a change."""
+    nodes = cluster.declaration.nodes
+    if any(node.inventory or node.inventory_variables for node in nodes):
+        for node in nodes:
+            declared_variables(cluster, node.name)
+
+
+def _find(cluster: Cluster, name: str) -> tuple[Inventory, Host]:
+    """Return the inventory with the nodes that are not saved yet, and one of its hosts."""
+    from provision.cluster.inventories import merged
+    from provision.inventory import Host
+
+    inventory = cluster.inventory()
+    if any(node.inventory for node in cluster.declaration.nodes):
+        merged.add_planned_nodes(inventory, cluster.store, cluster.declaration)
+    return inventory, inventory.hosts.get(name) or Host(name)
+
+
+def _is_raw(value: Any) -> bool:
+    """Return whether a value may need rendering. This avoids the slow import of Jinja."""
+    if isinstance(value, Mapping | list):
+        return any(map(_is_raw, value.values() if isinstance(value, Mapping) else value))
+    return isinstance(value, str) and any(mark in value for mark in ("{{", "{%", "$ANSIBLE_VAULT"))
+
+
+def _scope(cluster: Cluster, inventory: Inventory, host: Host) -> Mapping[str, Any]:
+    from provision.cluster.inventories.source import scope_of
+
+    def addresses(name: str) -> dict[str, Any]:
+        endpoint = cluster.endpoints.get(name)
+        if endpoint is None:
+            return {}
+        known = {"ansible_host": endpoint.address, "ansible_user": endpoint.user}
+        known |= inventory.variables(inventory.hosts[name]) if name in inventory.hosts else {}
+        return {**known, "cluster_address": endpoint.cluster_address}
+
+    return scope_of(inventory, host, cluster.variables, inventory.vault, addresses)
