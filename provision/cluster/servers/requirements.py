@@ -11,7 +11,6 @@ from provision.access.swarm import renamed
 from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import DeclaredNode
-from provision.cluster.inventories.passwords import has_become_password
 from provision.cluster.survey import host_names
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError
@@ -33,11 +32,12 @@ _ANSWER = re.compile(r"<provision-(\w+)>(.*?)</provision-\1>", re.DOTALL)
 _OTHER_USER = re.compile(r"""[Pp]lease log ?in as the user \\?["']?(\w[\w.-]{0,31})""")
 
 
-def describe(run: Run, host: str, user: str) -> str:
+def describe(run: Run, host: str, user: str, *, has_password: bool = False) -> str:
     """Return a server's host name, shortened if DNS needs that, as the name of its node.
 
     Parameters:
         host: the server as the user has named it, without the user.
+        has_password: whether a password for sudo is known.
 
     Raises:
         MachineError: the server cannot become a node.
@@ -49,7 +49,7 @@ def describe(run: Run, host: str, user: str) -> str:
     if problem := host_names.problem_of(answers["host"]):
         raise MachineError(f"the server {problem}", host=host, hint=host_names.RENAME_HINT)
     if "sudo" in answers:
-        _require_sudo(answers["sudo"], host, user)
+        _require_sudo(answers["sudo"], host, user, has_password=has_password)
     if not answers["python"]:
         raise MachineError(
             "the server has no Python",
@@ -77,7 +77,7 @@ def _no_commands(process: subprocess.CompletedProcess[str], host: str, user: str
     )
 
 
-def _require_sudo(error: str, host: str, user: str) -> None:
+def _require_sudo(error: str, host: str, user: str, *, has_password: bool) -> None:
     """Raise MachineError unless a password or a terminal resolves an error of sudo."""
     if "must have a tty" in error:
         return
@@ -87,7 +87,7 @@ def _require_sudo(error: str, host: str, user: str) -> None:
             host=host,
             hint="log in as root, or run `apt-get install sudo` as root on the server",
         )
-    if not has_become_password():
+    if not has_password:
         raise MachineError(
             f"{user} cannot use sudo without a password",
             host=host,

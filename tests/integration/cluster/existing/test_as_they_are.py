@@ -163,13 +163,23 @@ def test_one_rule_refuses_host_names_in_destinations_and_inventories(site: Site)
             assert "hostnamectl set-hostname NAME" in error
 
 
-def test_the_survey_waits_for_cloud_init_and_apt(
-    site: Site, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@pytest.fixture
+def busy(site: Site) -> Iterator[None]:
+    """Run the last stage of cloud-init on the first server, and hold apt's lock on the second."""
     set_host_name(site.first, "booting")
+    set_host_name(site.second, "db")
     site.first.run("systemd-run --no-block --unit cloud-final -p Type=oneshot sleep 1200")
     site.second.run(shlex.join(["systemd-run", "--unit=upgrade", "python3", "-c", _HOLD_APT_LOCK]))
     eventually(lambda: site.second.run("ls /run/locked", check=False), "the lock is held")
+    yield
+    site.first.run("systemctl stop cloud-final", check=False)
+    site.second.run("systemctl stop upgrade")
+
+
+@pytest.mark.usefixtures("busy")
+def test_the_survey_waits_for_cloud_init_and_apt(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     request = ClusterRequest(named=read_servers([f"web={site.destinations[0]}"]))
     both = ClusterRequest(named=read_servers(site.destinations))
     lines = []
@@ -198,10 +208,9 @@ def test_the_survey_waits_for_cloud_init_and_apt(
         patch.setattr(system, "BUSY_TIMEOUT", 0)
         with pytest.raises(UsageError, match=r"(?s)cloud-init is still.*holds /var/lib/dpkg/lock"):
             host_names(both)
-    assert host_names(both, provision_wait_for_servers="false") == ["booting", "web"]
+    assert host_names(both, provision_wait_for_servers="false") == ["booting", "db"]
     assert host_names(request) == ["booted"]
     assert "note: waiting up to 600 s, because cloud-init is still running" in lines
-    site.second.run("systemctl stop upgrade")
 
 
 def test_hardened_servers_become_a_cluster_under_their_own_names(site: Site) -> None:
