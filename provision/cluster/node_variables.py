@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.inventories import names
+from provision.cluster.inventory_cache import cached
 from provision.errors import TemplateError
 
 if TYPE_CHECKING:
@@ -76,14 +77,20 @@ def require_readable(cluster: Cluster) -> None:
 
 
 def _find(cluster: Cluster, name: str) -> tuple[Inventory, Host]:
-    """Return the inventory with the nodes that are not saved yet, and one of its hosts."""
-    from provision.cluster.inventories import merged
     from provision.inventory import Host
+
+    inventory = cached(cluster, _load)
+    return inventory, inventory.hosts.get(name) or Host(name)
+
+
+def _load(cluster: Cluster) -> Inventory:
+    """Return the inventory with the nodes that are not saved yet."""
+    from provision.cluster.inventories import merged
 
     inventory = cluster.inventory()
     if any(node.inventory for node in cluster.declaration.nodes):
         merged.add_planned_nodes(inventory, cluster.store, cluster.declaration)
-    return inventory, inventory.hosts.get(name) or Host(name)
+    return inventory
 
 
 def _is_raw(value: Any) -> bool:
