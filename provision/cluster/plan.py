@@ -11,8 +11,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import port_restriction, servers, versions
-from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster import inventory_plan, port_restriction, servers, versions
+from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import Declaration
 from provision.cluster.driver_choice import DriverChoice, select_driver
 from provision.cluster.dry_run import changed_variables, playbook_changes
@@ -77,6 +77,11 @@ class Plan:
     def reduces(self) -> bool:
         """Return whether a node is demoted or removed."""
         return any(change.verb in ("demote", "remove") for change in self.changes)
+
+    @property
+    def needs_approval(self) -> bool:
+        """Return whether nodes are reduced, or begin or cease to follow an inventory."""
+        return self.reduces or bool(self.nodes(inventory_plan.APPLY))
 
     def nodes(self, verb: str) -> list[str]:
         """Return the names of the nodes with this kind of change."""
@@ -170,7 +175,7 @@ def propose(
     """
     state = store.read()
     present = Cluster.from_state(store, state) if state else None
-    declaration = requested_declaration(store, state, request)
+    declaration, request = inventory_plan.declare(store, state, request)
     servers.require_free(store, declaration.servers)
     choice = select_driver(store, state, declaration, driver, driver_options)
     kept_options = state.driver_options if state and state.driver == choice.driver else {}
@@ -203,20 +208,21 @@ def propose(
     owner.refuse(preview, survey)  # The addresses of another cluster's node do not matter.
     server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
     refuse(preview, survey, install=install)
+    inventory_plan.refuse(present, preview, survey)
 
     states = {machine.name: machine.state for machine in machines} if present else {}
     before = present.declaration if present and (present.endpoints or states) else None
     cluster.declaration = preview.declaration
     result = compare(before, cluster.declaration, states)
     if present and before and before.has_consul and not cluster.has_consul:
-        refuse_running_agents(present, sessions)
+        refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
     if present and (leaving := result.nodes("remove")):
         survey = with_disks(survey, present, machines, leaving)
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
         result = replace(result, effects=losses)
     changes = [_with_contents(change, survey) for change in result.changes]
-    changes += _undeclared(cluster, request)
+    changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
     for section in SECTIONS.values() if install else [owner]:
         changes += section.changes(preview, survey)
     changes += addresses.changes(preview, cluster.endpoints)
@@ -226,6 +232,8 @@ def propose(
         is_restricted = port_restriction.is_on(preview, survey)
         warnings = network.warnings(preview, survey, selected, is_restricted=is_restricted)
         result = replace(result, warnings=list(warnings))
+    ignored = inventory_plan.warnings(preview, request)
+    result = replace(result, warnings=[*ignored, *result.warnings])
     result = _with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
     specs = [
         replace(spec, options={**spec.options, "host-key": new_servers[spec.name].host_keys[0]})
@@ -272,7 +280,7 @@ def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
     busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
     nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
     # The stored inventory describes the present declaration, so the playbooks run on that.
-    cluster = replace(present)
+    cluster = inventory_plan.carry(present, proposal.cluster)
     cluster.use_settings(
         proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
     )

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.cluster import sizes
+from provision.cluster.inventories.names import PASSWORDS
 from provision.errors import DataError, Location, UsageError, did_you_mean
 from provision.located import dump_data, location_of, parse_yaml, plain_yaml
 from provision.machines.store import ClusterStore
@@ -68,7 +69,8 @@ class ProjectFile:
         """Add the variables to the cluster's inventory, so that later playbooks use them, too."""
         path = variables_file(store)
         if self.variables or (self.exists and path.exists()):
-            store.write_file(path, dump_data(dict(self.variables)))
+            kept = {name: value for name, value in self.variables.items() if name not in PASSWORDS}
+            store.write_file(path, dump_data(kept))
 
 
 def read_project_file(folder: Path) -> ProjectFile:

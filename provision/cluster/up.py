@@ -15,6 +15,7 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster import (
     consul_tls,
     docker_tls,
+    inventory_plan,
     old_up,
     ownership,
     port_restriction,
@@ -170,7 +171,7 @@ def up(
         )
         raise_failures(proposal.failures, "cannot be adopted")
         cluster, plan, choice = proposal.cluster, proposal.plan, proposal.choice
-        if plan.reduces:
+        if plan.needs_approval:
             _ask(with_dry_run(proposal, sessions) if install else plan, approve, consent)
         elif losses := [effect for effect in plan.effects if effect.loses_data]:
             consent = consent or Consent()
@@ -179,7 +180,7 @@ def up(
         output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
         if choice.reason:
             output.progress("", f"driver {choice.driver}: {choice.reason}")
-        if not plan.reduces:
+        if not plan.needs_approval:
             _announce(plan, output)
         _announce_addresses(plan, output)
         if choice.abandoned:
@@ -206,8 +207,9 @@ def up(
 
 def _ask(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
     if approve is None and consent is None:
+        action = "remove or demote" if plan.reduces else "reconfigure"
         raise UsageError(
-            "this would remove or demote nodes", hint="run `provision plan` to see which ones"
+            f"this would {action} nodes", hint="run `provision plan` to see which ones"
         )
     if approve is not None:
         approve(plan)
@@ -251,7 +253,8 @@ def remove_nodes(context: UpContext, output: PhaseOutput) -> None:
         return
     state = context.cluster.store.read()
     assert state is not None
-    present_cluster = Cluster.from_state(context.cluster.store, state)
+    stored_cluster = Cluster.from_state(context.cluster.store, state)
+    present_cluster = inventory_plan.carry(stored_cluster, context.cluster)
     operation = Operation(
         present_cluster, context.sessions, lambda line: output.progress("", line), [output]
     )
@@ -326,7 +329,9 @@ def install(context: UpContext, output: PhaseOutput) -> None:
     """Run the install playbook on all nodes, then restart outdated Engines one by one."""
     if not context.install:
         return
-    versions.prepare(context.cluster, context.sessions)
+    # Otherwise, ``up`` has just asked the same nodes.
+    if context.plan.changes or context.survey.silent or context.plan.old is None:
+        versions.prepare(context.cluster, context.sessions)
     operation = Operation(
         context.cluster, context.sessions, lambda line: output.progress("", line), [output]
     )

@@ -9,6 +9,7 @@ from provision.cluster import consul_tls, docker_tls, ownership, port_restrictio
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.docker_context import remove_context
+from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
@@ -81,6 +82,7 @@ def remove(
             another node, or the removal is not approved. Nothing was changed.
         MachineError: a step failed. Run the same command again to continue.
     """
+    refuse_succession(operation.cluster.store, operation.cluster.declaration, [node.name])
     remove_from_clusters(
         operation,
         node,
