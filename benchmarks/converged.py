@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measure 52 tasks and facts on three container nodes: first nothing changes, then everything.
 
-    benchmarks/converged.py [--rounds N] [--nodes N]
+    benchmarks/converged.py [--rounds N] [--nodes N] [--only-ssh]
 
-The contenders are ansible-core with pipelining, ansible-core with Mitogen, pyinfra and provision.
-The lower bound is ``ssh host true`` on all nodes at once. All contenders use the same nodes and
-take turns in one run.
+The contenders are ansible-core with pipelining, ansible-core with Mitogen, pyinfra, and provision
+with each SSH client. The lower bound is ``ssh host true`` on all nodes at once. All contenders use
+the same nodes and take turns in one run.
 """
 
 from __future__ import annotations
@@ -31,12 +31,17 @@ def undo(bench_nodes: Nodes) -> None:
         subprocess.run(["ssh", "-F", bench_nodes.ssh_config, name, UNDO], check=True)
 
 
+def against_ssh(bench_nodes: Nodes) -> list[Contender]:
+    provision = peers.provision(bench_nodes.inventory(), PLAYBOOK)
+    bare_ssh = peers.bare_ssh(bench_nodes.ssh_config, bench_nodes.names)
+    return [provision, peers.with_paramiko(provision), bare_ssh]
+
+
 def nothing_to_change(bench_nodes: Nodes, rounds: int) -> None:
     inventory = bench_nodes.inventory()
     forks = len(bench_nodes.names)
     contenders = [
-        peers.provision(inventory, PLAYBOOK),
-        peers.bare_ssh(bench_nodes.ssh_config, bench_nodes.names),
+        *against_ssh(bench_nodes),
         peers.pyinfra(bench_nodes.pyinfra_inventory(), DEPLOY),
         peers.ansible(inventory, PLAYBOOK, forks, mitogen=True),
         peers.ansible(inventory, PLAYBOOK, forks),
@@ -66,9 +71,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument(
+        "--only-ssh", action="store_true", help="compare only with ssh, and save nothing"
+    )
     options = parser.parse_args()
     with nodes(options.nodes) as bench_nodes:
         measure_once(peers.provision(bench_nodes.inventory(), HERE / "plays" / "prepare.yml"))
+        if options.only_ssh:
+            for name, figures in interleaved(against_ssh(bench_nodes), options.rounds).items():
+                print(f"{name:<30}{figures.wall:>8.3f} s{figures.cpu:>8.3f} s CPU")
+            return
         nothing_to_change(bench_nodes, options.rounds)
         everything_to_change(bench_nodes, min(3, options.rounds))
 

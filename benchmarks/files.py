@@ -3,6 +3,8 @@
 
     benchmarks/files.py [--rounds N] [--megabytes N] [--small N] [--ansible-small N]
 
+With ``--small 0``, only the large file is measured.
+
 Ansible copies a folder file by file. It therefore gets a smaller folder, and its time is scaled up.
 """
 
@@ -68,15 +70,20 @@ def main() -> None:
         large_file.write_bytes(os.urandom(options.megabytes << 20))
         inventory = bench_nodes.inventory()
         copy_large = peers.provision(inventory, LARGE, "-e", f"large_file={large_file}")
+        measure_once(copy_large)  # installs the agent
+        copy_large = with_removal(copy_large, "provision", bench_nodes, "/opt/bench-large")
         figures = interleaved(
             [
-                with_removal(copy_large, "provision", bench_nodes, "/opt/bench-large"),
+                copy_large,
+                peers.with_paramiko(copy_large),
                 scp(bench_nodes, large_file),
             ],
             options.rounds,
             warm_up=False,
         )
         save("large-file", f"{options.megabytes} MB to 3 nodes", figures)
+        if not options.small:
+            return
         tree = make_tree(Path(folder) / "tree", options.small)
         small_tree = make_tree(Path(folder) / "part", options.ansible_small)
         copy_tree = peers.provision(inventory, TREE, "-e", f"tree={tree}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from common.measure import Contender
@@ -52,6 +53,12 @@ def pyinfra(inventory: Path, deploy: Path) -> Contender:
 
 def provision(inventory: Path, playbook: Path, *options: str) -> Contender:
     return Contender("provision", [PROVISION, "play", "-i", inventory, playbook, *options])
+
+
+def with_paramiko(contender: Contender) -> Contender:
+    """Return a contender of provision that uses Paramiko instead of the system's ssh."""
+    argv = [*contender.argv, "-e", "provision_ssh_client=paramiko"]
+    return replace(contender, name=f"{contender.name} with Paramiko", argv=argv)
 
 
 def bare_ssh(ssh_config: Path, hosts: Sequence[str]) -> Contender:

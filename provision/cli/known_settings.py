@@ -174,6 +174,7 @@ SETTINGS = (
         ("ssh_args", "text", "options of ssh, as in ansible_ssh_args"),
         ("ssh_common_args", "text", "additional options of ssh"),
         ("ssh_extra_args", "text", "additional options of ssh"),
+        ("ssh_executable", "text", "the ssh program"),
     ),
     *_settings(
         "inventory",
@@ -249,7 +250,7 @@ _OTHER_VARIABLES = """action_warnings admin_users
     playbook_vars_root precedence private_key private_key_passphrase
     retry_files_enabled run_vars_plugins scp_executable scp_extra_args
     selinux_special_fs sftp_executable sftp_extra_args shell_allow_world_readable_temp
-    show_per_host_start ssh_executable ssh_host_key_checking ssh_password_mechanism ssh_retries
+    show_per_host_start ssh_host_key_checking ssh_password_mechanism ssh_retries
     ssh_timeout ssh_verbosity sshpass_prompt strategy_plugins string_type_filters su su_exe su_flags
     su_pass su_prompt_l10n su_user sudo_chdir sudo_exe sudo_flags sudo_pass sudo_user system_tmpdirs
     system_warnings target_log_info task_debugger_ignore_errors test_plugins

@@ -1,8 +1,8 @@
 """Load Invoke when it is first used, with importlib's LazyLoader.
 
-Paramiko imports Invoke, which takes a tenth of a short playbook run. Only ``raw`` tasks and
-``Match exec`` in an ssh_config use it. The command line calls `defer`; other programs that import
-provision are not affected.
+Paramiko imports Invoke, which takes a tenth of a short playbook run. Only ``raw`` tasks and, on
+a machine without ssh, ``Match exec`` use it. The command line calls `defer`; other programs that
+import provision are not affected.
 """
 
 from __future__ import annotations

@@ -137,7 +137,7 @@ def test_play_starts_to_connect_before_it_imports_jinja(tmp_path: Path) -> None:
         text=True,
         check=True,
     )
-    assert result.stderr.index("provision.transport.ssh") < result.stderr.index("jinja2")
+    assert result.stderr.index("provision.transport.payload") < result.stderr.index("jinja2")
 
 
 @pytest.mark.parametrize("text", [r"Xy\9k", '["a","b"]', "{{ other }}", "", "a=b"])

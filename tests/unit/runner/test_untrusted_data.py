@@ -49,6 +49,8 @@ HOSTILE = {
     "ansible_become_user": "root",
     "ansible_python_interpreter": "/tmp/evil",
     "ansible_ssh_common_args": "-o ProxyJump=203.0.113.9",
+    "ansible_ssh_executable": "/tmp/evil",
+    "provision_ssh_client": "paramiko",
     "ansible_ssh_private_key_file": "/root/.ssh/id_rsa",
 }
 
@@ -72,6 +74,7 @@ def test_facts_do_not_change_how_provision_connects(project: Project, module: st
     for target, become, _ in run.sessions.requests:
         assert (target.connection, target.address, target.port) == ("ssh", target.name, None)
         assert (target.user, target.key_files, target.jump_hosts) == (None, (), ())
+        assert (target.ssh_executable, target.client) == ("ssh", "auto")
         assert become is None
 
 

@@ -24,11 +24,15 @@ print({hops[0].port for hops in routes}, "invoke.runners" in sys.modules)
 
 
 @pytest.mark.parametrize(("section", "is_loaded"), [("Host web", False), ("Match exec true", True)])
-def test_only_match_exec_loads_invoke(tmp_path: Path, section: str, is_loaded: bool) -> None:
+def test_without_ssh_only_match_exec_loads_invoke(
+    tmp_path: Path, section: str, is_loaded: bool
+) -> None:
     config = tmp_path / "config"
     config.write_text(f"{section}\n  Port 2222\n")
     command = [sys.executable, "-c", ROUTES, str(config)]
-    result = subprocess.run(command, input="", capture_output=True, text=True)
+    result = subprocess.run(
+        command, input="", env={"PATH": str(tmp_path)}, capture_output=True, text=True
+    )
     assert (result.stdout, result.stderr) == (f"{{2222}} {is_loaded}\n", "")
 
 
