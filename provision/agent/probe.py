@@ -140,9 +140,24 @@ def restart(step: str, arguments: List[Any]) -> Any:
     return STEPS[step](*arguments)
 
 
+def network(step: str, arguments: List[Any]) -> Any:
+    """Run a step of a test of the network. See ``provision.agent.network_probe``."""
+    from provision.agent.network_probe import STEPS
+
+    return STEPS[step](*arguments)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
-    for function in (open_port, validity, answers_plain_rpc, consul_addresses, survey, restart)
+    for function in (
+        open_port,
+        validity,
+        answers_plain_rpc,
+        consul_addresses,
+        survey,
+        restart,
+        network,
+    )
 }
 
 SPEC = Spec(

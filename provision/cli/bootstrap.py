@@ -8,7 +8,7 @@ from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.cli.variables import cluster_extra_vars, extra_vars_option
 
 
 @click.command("bootstrap")
@@ -29,6 +29,11 @@ from provision.cli.variables import extra_vars_option, parse_extra_vars
     default=None,
     help="Run no tasks on managers. [default: unchanged]",
 )
+@click.option(
+    "--skip-network-check",
+    is_flag=True,
+    help="Neither try the ports between the nodes nor measure the MTU.",
+)
 @extra_vars_option
 @html_option
 @common_options
@@ -39,12 +44,14 @@ def command(
     what: str,
     check: bool,
     extra_vars: tuple[str, ...],
+    skip_network_check: bool = False,
     **declared: bool | None,
 ) -> None:
     """Form the Consul cluster and the Docker Swarm.
 
     WHAT is consul, swarm, or both (the default). This command waits until their checks pass.
-    It changes nothing on a cluster that is already formed and healthy.
+    It changes nothing on a cluster that is already formed and healthy. It first tries the
+    cluster's ports between the nodes, and shows how to open those that a firewall blocks.
 
     On a new cluster, `bootstrap swarm` forms Consul too. Later, it changes only the swarm.
     A cluster that is declared without Consul gets only a swarm.
@@ -65,7 +72,8 @@ def command(
             check=check,
             declared=switches,
             project=project,
-            variables=parse_extra_vars(extra_vars),
+            variables=cluster_extra_vars(extra_vars),
+            skip_network_check=skip_network_check,
         )
     if not check:
         steps([("provision verify", "check that the cluster works")])

@@ -11,12 +11,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from provision import grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import consul_tls, ownership
+from provision.cluster import consul_tls, network_check, ownership, port_restriction
 from provision.cluster.cluster import Cluster
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
+from provision.cluster.node_variables import declared_variables, require_readable
 from provision.cluster.nodes import volume_copy
 from provision.cluster.operation import Operation
 from provision.cluster.phases import Phase, run_phases
@@ -56,6 +58,7 @@ class BootstrapContext:
         consul_started: set once Consul has started. The swarm phase waits for it, because a node
             runs one task at a time and the swarm's tasks would delay Consul.
         is_new: whether Consul is declared, and had never been formed before this command.
+        mtu: the measured MTU for new overlay networks; 0 if the swarm role needs none.
     """
 
     cluster: Cluster
@@ -65,6 +68,7 @@ class BootstrapContext:
     runs: list[RunFinished] = field(default_factory=list)
     consul_started: threading.Event = field(default_factory=threading.Event)
     is_new: bool = False
+    mtu: int = 0
 
 
 def phases(
@@ -99,6 +103,7 @@ def bootstrap(
     declared: Mapping[str, bool | None] | None = None,
     project: ProjectFile | None = None,
     variables: Mapping[str, Any] | None = None,
+    skip_network_check: bool = False,
 ) -> None:
     """Run the playbook of each part, then wait until its checks pass.
 
@@ -111,14 +116,16 @@ def bootstrap(
         declared: new values of the declaration's insecure_consul, autolock and drain_managers; None
             keeps the current value.
         project, variables: as for ``up``.
+        skip_network_check: neither try the ports between the nodes nor measure the MTU.
 
     Raises:
         UsageError: a machine or its software is missing, or the only part is not declared.
-        MachineError: a playbook failed, or a check did not pass in time.
+        MachineError: a port is blocked, a playbook failed, or a check did not pass in time.
     """
     changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
     with SessionPool() as sessions, Cluster.open_for_change(workspace, name) as cluster:
         cluster.use_settings(project, variables)
+        require_readable(cluster)
         _refuse_other_declaration(cluster)
         if "swarm" not in parts:
             cluster.require_consul()
@@ -132,6 +139,9 @@ def bootstrap(
         # cannot run in parallel.
         parallel = not changes and cluster.declaration.autolock is None and not check
         cluster.require_machines()
+        network_check.declared_mtu(
+            declared_variables(cluster, cluster.declaration.managers[0].name)
+        )
         ownership.require_owner(cluster, sessions, check=check)
         with _declare_with_rollback(context, changes):
             # The first phase finds out what exists, and that decides which parts follow.
@@ -140,6 +150,10 @@ def bootstrap(
                 parts = ("consul", *parts)
             if "consul" not in parts:
                 context.consul_started.set()
+            if not check:
+                port_restriction.apply(cluster, sessions, context.output.progress)
+            if not skip_network_check:
+                run_phases([Phase("Network", partial(check_network, parts=parts))], context)
             if not check:
                 ownership.record_forming(cluster, sessions, list(dict.fromkeys(parts)))
                 volume_copy.put_back(operation)
@@ -177,10 +191,20 @@ def connect(context: BootstrapContext, output: PhaseOutput) -> None:
     if findings := view.for_each(view.nodes, missing_software):
         unreachable = any(finding.unreachable for finding in findings)
         raise (Unreachable if unreachable else UsageError)(
-            "; ".join(map(str, findings)),
+            grouping.joined(findings),
             hint="run `provision up` to start the machines and install missing software",
         )
     context.is_new = formation.is_consul_unformed(view)
+
+
+def check_network(context: BootstrapContext, output: PhaseOutput, *, parts: Sequence[str]) -> None:
+    """Check that the nodes reach each other's ports, and measure the MTU between them."""
+    view = context.cluster.view(context.sessions)
+    variables = {node.name: declared_variables(context.cluster, node.name) for node in view.nodes}
+    is_forming = "consul" in parts and (
+        context.is_new or context.cluster.store.first_bootstrap.exists()
+    )
+    context.mtu = network_check.preflight(view, output, parts, variables, is_forming=is_forming)
 
 
 def _note_first_bootstrap(context: BootstrapContext) -> bool:
@@ -267,6 +291,7 @@ def _form(
             sessions=context.sessions,
             subscribers=[output, *subscribers],
             check=context.check,
+            variables={network_check.MTU_VARIABLE: context.mtu} if context.mtu else None,
         )
     except PlaybookFailed as error:
         context.runs.append(error.run)

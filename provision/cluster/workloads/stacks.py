@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -9,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.engine_api import Engine
@@ -16,10 +18,12 @@ from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, manager_of
+from provision.cluster.network_check import overlay_mtu
 from provision.compose import Source, load_stack
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
 from provision.transport.pool import SessionPool
+from provision.verify.checks.network import MTU_OPTION
 from provision.waiting import attempts
 
 STDIN = "-"
@@ -83,6 +87,7 @@ def deploy(
         {
             "name": stack.name,
             **stack.data(),
+            "networks": _with_mtu(cluster, engine, stack.networks),
             "prune": options.prune,
             "detach": options.detach,
             "wait_timeout": options.timeout,
@@ -100,6 +105,30 @@ def deploy(
             services = engine.get("/services", {"filters": {"label": [_label(stack.name)]}})
             require_open_ports(cluster.view(sessions), services)
     return result
+
+
+def _with_mtu(
+    cluster: Cluster, engine: Engine, networks: list[dict[str, Any]]
+) -> list[dict[str, Any]]:
+    """Return a stack's networks, with the path's MTU on the new overlay networks that set none."""
+    with engine_errors():
+        existing = {row["Name"] for row in engine.get("/networks") if not is_removed(row)}
+    new = {
+        network["name"]
+        for network in networks
+        if (body := network.get("body"))
+        and network["name"] not in existing
+        and body.get("Driver", "overlay") == "overlay"
+        and MTU_OPTION not in (body.get("Options") or {})
+    }
+    if not new:
+        return networks
+    with SessionPool() as sessions:
+        mtu = overlay_mtu(cluster, cluster.view(sessions))
+    networks = copy.deepcopy(networks)
+    for body in (network["body"] for network in networks if mtu and network["name"] in new):
+        body["Options"] = {**(body.get("Options") or {}), MTU_OPTION: str(mtu)}
+    return networks
 
 
 def remove(engine: Engine, name: str, *, check: bool = False) -> list[str]:

@@ -1,20 +1,23 @@
 """Check that the overlay network carries traffic between nodes.
 
-A global service runs one task on each node. Each task finds all others by name and asks them over
-HTTP on which node they run.
+A global service runs one task on each node. Each task finds its peers by name, asks them over
+HTTP on which node they run, and fetches a body that fills several packets.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from provision.access.ports import SWARM
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.verify.checks import network
 from provision.verify.checks.base import Check, check
-from provision.verify.checks.swarm import ready_nodes
-from provision.verify.checks.workload import IMAGE, NO_TASK, UNREACHED, Workload
+from provision.verify.checks.paths import ESP, measure, ports_in_use
+from provision.verify.checks.swarm import SERVICES, ready_nodes
+from provision.verify.checks.workload import IMAGE, NO_TASK, TRUNCATED, Task, Workload
 
 START_TIMEOUT = 180.0
 """Seconds to wait for the tasks to run on every node and to find each other."""
@@ -31,7 +34,7 @@ _ATTEMPTS = 60
 
 @check(
     "swarm.overlay",
-    "containers on any two nodes reach each other by name on the overlay network",
+    "containers on different nodes find each other by name, and exchange large answers",
     slow=True,
 )
 def overlay(view: ClusterView) -> Iterator[Finding]:
@@ -39,15 +42,10 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
     workload = Workload.named("probe")
     try:
         workload.create(view, manager)
-        findings = view.for_each(
-            view.working, lambda node: _wait_until_connected(view, manager, workload, node)
-        )
+        findings = _wait_until_connected(view, manager, workload)
         errors = workload.errors(view, manager) if findings else {}
-        # A node without a task cannot answer, whatever its ports are.
-        idle = {finding.node for finding in findings if finding.problem == NO_TASK}
         for finding in findings:
-            if not (finding.node in idle and finding.problem.startswith(UNREACHED)):
-                yield _with_task_error(finding, errors)
+            yield _with_task_error(finding, errors)
     finally:
         workload.remove(view, manager)
 
@@ -62,24 +60,71 @@ def without_image(view: ClusterView) -> list[Finding]:
     return view.for_each(view.working, check_node)
 
 
-def _wait_until_connected(
-    view: ClusterView, manager: Node, workload: Workload, node: Node
-) -> list[Finding]:
-    """Wait until a node's task reaches all other tasks. Return the findings that remain."""
+def _wait_until_connected(view: ClusterView, manager: Node, workload: Workload) -> list[Finding]:
+    """Wait until each node's task has fetched from its peers. Return the findings that remain.
+
+    The nodes are left alone until all tasks run, and only those that failed are asked again.
+    """
     began = time.monotonic()
     slowest = 0.0
+    pending = list(view.working)
+    failed_attempts = 0
     while True:
         attempt_began = time.monotonic()
-        findings = workload.unreached(view, node)
+        elapsed = attempt_began - began
+        is_last = elapsed >= max(START_TIMEOUT, _ATTEMPTS * slowest) or (
+            elapsed >= RETURN_TIMEOUT and not _all_ready(view, manager)
+        )
+        try:
+            tasks = workload.tasks(view, manager)
+        except NoAnswer as error:  # The managers may be electing a leader.
+            tasks, findings = None, [error.finding]
+        else:
+            findings = [Finding(n.name, NO_TASK) for n in view.working if n.name not in tasks]
         duration = time.monotonic() - attempt_began
         slowest = max(slowest, duration)
-        if not findings or time.monotonic() > began + max(START_TIMEOUT, _ATTEMPTS * slowest):
-            return findings
-        if attempt_began > began + RETURN_TIMEOUT and not _all_ready(view, manager):
-            return findings
+        if tasks is not None and (is_last or not findings):
+            findings, pending = _ask(view, workload, tasks, view.working if findings else pending)
+            if not findings:
+                return []
+            failed_attempts += 1
+            # It takes a moment until other nodes know a new task, so one failure means nothing.
+            if failed_attempts == 2 and (causes := _network_faults(view, findings)):
+                return causes
         # A slow node needs the time between two attempts to start its task.
-        if view.given_up.wait(max(INTERVAL, duration)):
+        if is_last or view.given_up.wait(max(INTERVAL, duration)):
             return findings
+
+
+def _ask(
+    view: ClusterView, workload: Workload, tasks: Mapping[str, Task], nodes: Sequence[Node]
+) -> tuple[list[Finding], list[Node]]:
+    """Let the tasks of some nodes fetch from their peers. Return the findings and their nodes."""
+    failed = set()
+
+    def ask(node: Node) -> list[Finding]:
+        if findings := workload.unreached(view, node, tasks):
+            failed.add(node)
+        return findings
+
+    return view.for_each(nodes, ask), [node for node in nodes if node in failed]
+
+
+def _network_faults(view: ClusterView, findings: Sequence[Finding]) -> list[Finding]:
+    """Return the blocked ports or the narrow path behind findings. Waiting cures neither."""
+    try:
+        networks = network.overlay_networks(view)
+    except NoAnswer:
+        return []
+    own = [row for row in networks if row["Name"] == SERVICES]
+    ports = [port for port in ports_in_use(view) if port.part == "swarm" and port.number != SWARM]
+    ports += [ESP] * any(map(network.is_encrypted, own))
+    is_truncated = any(finding.problem.startswith(TRUNCATED) for finding in findings)
+    mtu = max(map(network.mtu_of, networks), default=0) if is_truncated else 0
+    measurement = measure(view, ports, mtu=mtu)
+    if measurement.is_broken:
+        return network.blocked(view, measurement)
+    return network.oversized(measurement, networks) if network.oversized(measurement, own) else []
 
 
 def _all_ready(view: ClusterView, manager: Node) -> bool:

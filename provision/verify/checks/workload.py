@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import secrets
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
+from provision.access.swarm import answering_manager, name_of_host, node_name
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
+from provision.verify.checks.peers import peers
 from provision.verify.checks.swarm import LABEL, SERVICES
 
 IMAGE = "provision/probe:1"
@@ -31,11 +33,37 @@ NO_TASK = "runs no task of the test service"
 
 UNREACHED = "does not answer the test service"
 
-_UNREACHED_HINT = (
-    "open ports 7946 (TCP and UDP) and 4789 (UDP) between the nodes, or restart Docker on the node "
-    "that reaches no other"
-)
+TRUNCATED = "sends small answers over the overlay network, but no large ones"
+
+_UNREACHED_HINT = "restart Docker on the node that reaches no other"
 """An Engine that has left one swarm and joined another may fail to listen on port 7946 again."""
+
+_TRUNCATED_HINT = (
+    f"detach everything from it, run `provision docker network rm {SERVICES}`, then `provision "
+    "bootstrap swarm -e swarm_mtu=BYTES` with a smaller MTU"
+)
+
+_FAILURES = {
+    "unknown": (UNREACHED, "the name of its task is unknown", _UNREACHED_HINT),
+    "silent": (
+        UNREACHED,
+        "no answer over the overlay network",
+        f"look for firewall rules that drop forwarded packets, or {_UNREACHED_HINT}",
+    ),
+    "small": (
+        TRUNCATED,
+        f"the MTU of the network '{SERVICES}' is probably too large",
+        _TRUNCATED_HINT,
+    ),
+}
+"""The problem, reason and hint for each stage at which ``_PEER_SCRIPT`` can stop."""
+
+
+class Task(NamedTuple):
+    """A running task: its name in the network's DNS, and the ID of its container."""
+
+    name: str
+    container: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +133,7 @@ class Workload:
             tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
         except NoAnswer:
             return {}
-        names = {node["ID"]: node["Description"]["Hostname"] for node in nodes}
+        names = {node["ID"]: node_name(view.nodes, node) for node in nodes}
         errors: dict[str, str] = {}
         tasks.sort(key=lambda task: (bool(task["Status"].get("Err")), str(task["CreatedAt"])))
         for task in reversed(tasks):
@@ -121,18 +149,50 @@ class Workload:
         containers = view.engine(node, "list its containers").get("/containers/json", query)
         return [container["Id"] for container in containers]
 
-    def unreached(self, view: ClusterView, node: Node) -> list[Finding]:
-        """Return findings if a node has no task, or if its task cannot reach all the others."""
+    def tasks(self, view: ClusterView, manager: Node) -> dict[str, Task]:
+        """Return a running task of each node that has one, by node name. Raises NoAnswer."""
+        nodes = view.engine(manager, "list the swarm's nodes").get("/nodes")
+        names = {row["ID"]: node_name(view.nodes, row) for row in nodes}
+        query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
+        return {
+            names[task["NodeID"]]: Task(
+                f"{self.name}.{task.get('Slot') or task['NodeID']}.{task['ID']}",
+                task["Status"]["ContainerStatus"]["ContainerID"],
+            )
+            for task in view.engine(manager, "list the service's tasks").get("/tasks", query)
+            if task["Status"]["State"] == "running" and task.get("NodeID") in names
+        }
+
+    def unreached(
+        self, view: ClusterView, node: Node, tasks: Mapping[str, Task] | None = None
+    ) -> list[Finding]:
+        """Return findings if a node has no task, or if its task cannot fetch from its peers.
+
+        Parameters:
+            tasks: the result of ``tasks``, if it is known.
+        """
         try:
-            containers = self.containers(view, node)
-        except NoAnswer as no_answer:
-            return [no_answer.finding]
-        if not containers:
-            return [Finding(node.name, NO_TASK)]
-        expected = {other.name for other in view.working}
-        names, error = self._reached_from(view, node, containers[0], len(expected))
-        unreached = sorted(expected - set(names))
-        return [Finding(name, UNREACHED, error, _UNREACHED_HINT) for name in unreached]
+            tasks = self.tasks(view, answering_manager(view)) if tasks is None else tasks
+            if node.name not in tasks:
+                return [Finding(node.name, NO_TASK)]
+            running = [other for other in view.working if other.name in tasks]
+            # The only task of a cluster asks itself.
+            others = peers(view, node, running) or [node]
+            names = [tasks[other.name].name for other in others]
+            lines = _execute(view, node, tasks[node.name].container, _PEER_SCRIPT, *names)
+        except NoAnswer as error:
+            return [error.finding]
+        findings = []
+        for other, name in zip(others, names, strict=True):
+            prefix = f"{name} "
+            outcome = next((x.removeprefix(prefix) for x in lines if x.startswith(prefix)), "")
+            stage, _, host_name = outcome.partition(" ")
+            if stage != "reached":
+                findings.append(Finding(other.name, *_FAILURES.get(stage, _FAILURES["silent"])))
+            elif (actual := name_of_host(view.nodes, host_name)) != other.name:
+                reason = f"{actual} answers in its place"
+                findings.append(Finding(other.name, UNREACHED, reason, _UNREACHED_HINT))
+        return findings
 
     def unanswered(self, view: ClusterView) -> list[Finding]:
         """Return a finding per node whose task reaches more or fewer replicas than declared."""
@@ -157,24 +217,14 @@ class Workload:
         Parameters:
             expected: the number of tasks. The container waits up to two seconds for them.
         """
-        action = "run a command in a container"
-        command = {
-            "Cmd": ["sh", "-c", _CLIENT_SCRIPT, "sh", self.name, str(expected)],
-            "AttachStdout": True,
-            "Tty": True,
-        }
-        path = f"/containers/{segment(container)}/exec"
         try:
-            exec_id = view.engine(node, action).post(path, command)["Id"]
-            # The answer is the command's output, which ``post`` would decode as JSON.
-            _, output = view.engine(node, action, timeout=60).fetch(
-                "POST", f"/exec/{segment(exec_id)}/start", body={"Detach": False, "Tty": True}
-            )
-            lines = output.decode().splitlines()
+            lines = _execute(view, node, container, _CLIENT_SCRIPT, self.name, str(expected))
         except NoAnswer as error:
             return [], error.finding.reason
         names = [
-            line.removeprefix(_REACHED_PREFIX) for line in lines if line.startswith(_REACHED_PREFIX)
+            name_of_host(view.nodes, line.removeprefix(_REACHED_PREFIX))
+            for line in lines
+            if line.startswith(_REACHED_PREFIX)
         ]
         errors = [line for line in lines if line.strip() and not line.startswith(_REACHED_PREFIX)]
         return names, errors[-1] if errors else ""
@@ -185,6 +235,20 @@ def remove_labelled(view: ClusterView, manager: Node, label: str) -> None:
     query = {"filters": {"label": [label]}}
     for service in view.engine(manager, "list the swarm's services").get("/services", query):
         _remove(view, manager, service["ID"])
+
+
+def _execute(
+    view: ClusterView, node: Node, container: str, script: str, *arguments: str
+) -> list[str]:
+    """Run a shell script in a container, and return the lines of its output. Raises NoAnswer."""
+    action = "run a command in a container"
+    command = {"Cmd": ["sh", "-c", script, "sh", *arguments], "AttachStdout": True, "Tty": True}
+    created = view.engine(node, action).post(f"/containers/{segment(container)}/exec", command)
+    # The answer is the command's output, which ``post`` would decode as JSON.
+    _, output = view.engine(node, action, timeout=60).fetch(
+        "POST", f"/exec/{segment(created['Id'])}/start", body={"Detach": False, "Tty": True}
+    )
+    return output.decode().splitlines()
 
 
 def _add_local_name(view: ClusterView, node: Node) -> list[Finding]:
@@ -201,7 +265,28 @@ def _remove(view: ClusterView, manager: Node, service: str) -> None:
         return
 
 
-SERVER_SCRIPT = "hostname > /tmp/index.html; exec busybox httpd -f -p 8080 -h /tmp"
+_LARGE_BYTES = 32768
+"""Several full packets, even with jumbo frames."""
+
+SERVER_SCRIPT = (
+    f"hostname > /tmp/index.html; busybox head -c {_LARGE_BYTES} /dev/zero > /tmp/large; "
+    "exec busybox httpd -f -p 8080 -h /tmp"
+)
+
+# Prints how far it gets with each task. The name of the whole service is not used, because its
+# answer does not fit into a DNS packet in a large cluster.
+_PEER_SCRIPT = f"""
+ask() {{
+  address=$(timeout 3 nslookup "$1" 127.0.0.11 |
+    awk '/^Name:/ {{on=1}} on && /^Address/ {{print $NF; exit}}')
+  [ -n "$address" ] || {{ echo unknown; return; }}
+  name=$(timeout 3 wget -q -O - "http://$address:8080/") || {{ echo silent; return; }}
+  size=$(timeout 6 wget -q -O - "http://$address:8080/large" | wc -c)
+  if [ "$size" = {_LARGE_BYTES} ]; then echo "reached $name"; else echo small; fi
+}}
+for task; do echo "$task $(ask "$task" 2>/dev/null)" & done
+wait
+"""
 
 _REACHED_PREFIX = "reached "
 

@@ -45,6 +45,10 @@ argument_specs:
         type: int
         default: 0
         description: UDP port of overlay traffic; 0 for Docker's default.
+      swarm_mtu:
+        type: int
+        default: 0
+        description: Path MTU for new overlay networks; 0 for the one that `provision bootstrap` measures, or else Docker's default.
       swarm_node_labels:
         type: dict
         default: {}

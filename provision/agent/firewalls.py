@@ -1,0 +1,135 @@
+"""Find the firewalls of a node that can keep other nodes from reaching some ports."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import json
+import re
+import subprocess
+from typing import Any, Dict, Iterator, List, Mapping, Sequence, Set, Tuple
+
+_HOOKS = ("ingress", "prerouting", "input")
+_Chain = Tuple[str, str, str]
+
+
+def find(interface: str, ports: Sequence[int], senders: Sequence[str]) -> List[List[str]]:
+    """Return each firewall as its name and the place for new rules. Nothing is changed.
+
+    The place is a zone of firewalld, or the family, table and chain of nftables.
+
+    Parameters:
+        interface: the one at which the packets arrive.
+        senders: the addresses of the nodes.
+    """
+    firewalls = []
+    if "Status: active" in _output("ufw", "status"):
+        firewalls.append(["ufw"])
+    elif _output("firewall-cmd", "--state") == "running":
+        zone = _output("firewall-cmd", "--get-zone-of-interface=" + interface)
+        firewalls.append(["firewalld", zone or _output("firewall-cmd", "--get-default-zone")])
+    else:
+        programs = {"ip6tables" if ":" in sender else "iptables" for sender in senders}
+        if any(iptables_can_drop(_output(program, "-S")) for program in programs):
+            firewalls.append(["iptables"])
+    with contextlib.suppress(ValueError, KeyError):
+        ruleset = json.loads(_output("nft", "--json", "list", "ruleset"))["nftables"]
+        firewalls += [["nftables", *chain] for chain in dropping_chains(ruleset, ports, senders)]
+    return firewalls
+
+
+def iptables_can_drop(rules: str) -> bool:
+    """Return whether the output of ``iptables -S`` drops or rejects any incoming packets."""
+    chains, pending = set(), ["INPUT"]
+    while pending:
+        chain = pending.pop()
+        chains.add(chain)
+        targets = re.findall(rf"(?m)^-A {re.escape(chain)}(?: .*)? -[jg] (\S+)", rules)
+        pending += set(targets) - chains
+    return "-P INPUT DROP" in rules or bool(chains & {"DROP", "REJECT"})
+
+
+def dropping_chains(
+    ruleset: Sequence[Mapping[str, Any]], ports: Sequence[int], senders: Sequence[str]
+) -> List[_Chain]:
+    """Return the base chains of ``nft --json list ruleset`` that can drop such packets.
+
+    A packet has to pass every base chain, so each of them needs a rule of its own.
+    """
+    rules: Dict[_Chain, List[Any]] = {}
+    for rule in (entry["rule"] for entry in ruleset if "rule" in entry):
+        matches = [part["match"] for part in rule["expr"] if "match" in part]
+        if all(_can_match(match, ports, senders) for match in matches):
+            key = (rule["family"], rule["table"], rule["chain"])
+            rules.setdefault(key, []).extend(rule["expr"])
+
+    def can_drop(chain: _Chain, visited: Set[_Chain]) -> bool:
+        visited.add(chain)
+        statements = rules.get(chain, [])
+        jumps = [(chain[0], chain[1], target) for target in _targets(statements)]
+        return any("drop" in part or "reject" in part for part in statements) or any(
+            can_drop(jump, visited) for jump in jumps if jump not in visited
+        )
+
+    families = {"inet", "netdev", *("ip6" if ":" in sender else "ip" for sender in senders)}
+    chains = []
+    for chain in (entry["chain"] for entry in ruleset if "chain" in entry):
+        key = (chain["family"], chain["table"], chain["name"])
+        # iptables and firewalld own these chains, and do not expect rules of others in them.
+        is_managed = key[1] == "firewalld" or (key[0] != "inet" and key[1:] == ("filter", "INPUT"))
+        is_inbound = chain.get("hook") in _HOOKS and key[0] in families and not is_managed
+        if is_inbound and (chain.get("policy") == "drop" or can_drop(key, set())):
+            chains.append(key)
+    return chains
+
+
+def _targets(value: Any) -> Iterator[str]:
+    """Yield the chains that statements jump to, also those in verdict maps."""
+    if isinstance(value, dict):
+        if "target" in value:
+            yield value["target"]
+        value = list(value.values())
+    for item in value if isinstance(value, list) else ():
+        yield from _targets(item)
+
+
+def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence[str]) -> bool:
+    """Return whether a condition can hold for a node's first packet to one of the ports.
+
+    Conditions on anything else, such as sizes, flags and lists of banned addresses, count as false.
+    """
+    left, right = match["left"], match["right"]
+    selector = next(iter(left.values()), None) if isinstance(left, dict) else None
+    field = (selector.get("field") or selector.get("key")) if isinstance(selector, dict) else None
+    if field in ("iif", "iifname", "l4proto", "nfproto", "protocol", "nexthdr"):
+        return True
+    values = right["set"] if isinstance(right, dict) and "set" in right else right
+    values = values if isinstance(values, list) else [values]
+    wanted: Dict[Any, Sequence[Any]] = {"dport": ports, "saddr": senders, "state": ["new"]}
+    is_negated = match.get("op") == "!="
+    if field == "daddr" or (field == "dport" and str(right).startswith("@")):
+        return not str(right).startswith("127.")
+    return any(
+        any(_contains(value, item) for value in values) != is_negated
+        for item in wanted.get(field, ())
+    )
+
+
+def _contains(value: Any, item: Any) -> bool:
+    with contextlib.suppress(ValueError, TypeError):
+        if isinstance(value, dict) and "prefix" in value:
+            subnet = ipaddress.ip_network("{addr}/{len}".format(**value["prefix"]))
+            return ipaddress.ip_address(item) in subnet
+        if isinstance(value, dict) and "range" in value:
+            parse: Any = int if isinstance(item, int) else ipaddress.ip_address
+            return bool(parse(value["range"][0]) <= parse(item) <= parse(value["range"][1]))
+    return bool(value == item)
+
+
+def _output(*command: str) -> str:
+    """Return the output of a program; "" if it is missing or fails."""
+    try:
+        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=20)
+    except (OSError, subprocess.SubprocessError):
+        return ""
+    return output.decode(errors="replace").strip()

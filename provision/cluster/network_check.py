@@ -1,0 +1,128 @@
+"""Test the network before nodes form or join a cluster, and choose the MTU of overlay networks."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from typing import Any
+
+from provision.access.view import ClusterView, NoAnswer
+from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import declared_variables
+from provision.errors import MachineError, UsageError
+from provision.report.command_output import PhaseOutput
+from provision.terminal import quantity
+from provision.verify.checks import firewall_advice, network
+from provision.verify.checks.paths import (
+    DEFAULT_MTU,
+    ESP,
+    MIN_MTU,
+    Measurement,
+    is_overlay,
+    measure,
+    ports_in_use,
+)
+from provision.verify.checks.swarm import SERVICES
+
+MTU_VARIABLE = "swarm_mtu"
+
+Variables = Mapping[str, Mapping[str, Any]]
+
+
+def preflight(
+    view: ClusterView,
+    output: PhaseOutput,
+    parts: Collection[str],
+    variables: Variables,
+    *,
+    is_forming: bool,
+) -> int:
+    """Try the ports of some parts. Return the MTU for new overlay networks; 0 to leave it alone.
+
+    Blocked ports are only a warning if no node has to join, so that they prevent no other repair.
+
+    Parameters:
+        variables: the variables of each node.
+        is_forming: whether Consul is still to be formed.
+
+    Raises:
+        MachineError: a port that the cluster needs is blocked.
+    """
+    settings = variables[view.managers[0].name]
+    declared_port = _number(settings.get("swarm_data_path_port")) % 65536
+    tried = {*parts, "docker", *(["monitoring"] if settings.get("monitoring") else [])}
+    ports = [port for port in ports_in_use(view, declared_port) if port.part in tried]
+    if "swarm" in parts and _declares_encryption(settings.get("swarm_networks")):
+        ports.append(ESP)
+    measurement = measure(view, ports, mtu=DEFAULT_MTU, variables=variables)
+    for finding in measurement.failures:
+        output.progress("", f"warning: {finding}")
+    if measurement.is_broken and (is_forming or ("swarm" in parts and measurement.joining)):
+        raise _blocked_error(view, measurement)
+    if measurement.is_broken:
+        for finding in network.blocked(view, measurement):
+            output.progress("", f"warning: {finding}")
+    else:
+        for finding in firewall_advice.blocked_ports(measurement):
+            output.progress("", f"{finding}; the cluster works without that")
+    if measurement.lossy:
+        with suppress(NoAnswer):
+            for finding in network.oversized(measurement, network.overlay_networks(view)):
+                output.progress("", f"warning: {finding}")
+    if measurement.tried:
+        blocked = {str(link.port) for link in measurement.blocked}
+        open_ports = {str(link.port) for link in measurement.tried} - blocked
+        output.result = f"{quantity(len(open_ports), 'port')} open"
+        output.result += f", MTU {measurement.mtu}" if measurement.mtus else ""
+    return 0 if declared_mtu(settings) or measurement.mtu == DEFAULT_MTU else measurement.mtu
+
+
+def overlay_mtu(cluster: Cluster, view: ClusterView) -> int:
+    """Return the MTU for a new overlay network of a running cluster; 0 for Docker's default.
+
+    Raises:
+        UsageError: the variable is not valid.
+    """
+    if mtu := declared_mtu(declared_variables(cluster, view.managers[0].name)):
+        return mtu
+    largest = DEFAULT_MTU
+    with suppress(NoAnswer):  # This network keeps a value that `bootstrap -e` has set.
+        services = [row for row in network.overlay_networks(view) if row["Name"] == SERVICES]
+        largest = max(map(network.mtu_of, services), default=DEFAULT_MTU)
+    ports = [port for port in ports_in_use(view) if is_overlay(port)]
+    mtu = min(largest, measure(view, ports, mtu=largest).mtu)
+    return 0 if mtu == DEFAULT_MTU else mtu
+
+
+def declared_mtu(variables: Mapping[str, Any]) -> int:
+    """Return the MTU that the user has set, or 0. Raises UsageError if it is not valid."""
+    value = variables.get(MTU_VARIABLE) or 0
+    if str(value) != "0" and not MIN_MTU <= _number(value) <= 65535:
+        raise UsageError(
+            f"{MTU_VARIABLE} cannot be {value!r}",
+            hint=f"set it to the path MTU between the nodes, from {MIN_MTU} to 65535, or to 0 to "
+            "measure it",
+        )
+    return _number(value)
+
+
+def _number(value: object) -> int:
+    return int(str(value)) if re.fullmatch("[0-9]{1,9}", str(value)) else 0
+
+
+def _declares_encryption(networks: object) -> bool:
+    return isinstance(networks, list) and any(
+        isinstance(row, Mapping) and "encrypted" in (row.get("driver_options") or ())
+        for row in networks
+    )
+
+
+def _blocked_error(view: ClusterView, measurement: Measurement) -> MachineError:
+    findings = "".join(f"\n  {finding}" for finding in firewall_advice.blocked_ports(measurement))
+    lines = [line for fix in firewall_advice.fixes(view, measurement) for line in fix.lines()]
+    lines.append("then run the same command again; --skip-network-check omits this check")
+    return MachineError(
+        f"the nodes cannot form a cluster, because ports between them are blocked:{findings}",
+        hint="\n  ".join(lines),
+    )

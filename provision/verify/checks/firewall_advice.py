@@ -1,0 +1,205 @@
+"""Describe blocked ports, and write the commands that open them to the cluster's nodes only."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from provision import grouping
+from provision.access.ports import Port
+from provision.access.view import ClusterView, Finding, Node
+from provision.verify.checks.paths import ESP, Link, Measurement
+
+MAX_LINES = 6
+
+_SEND_ERRORS = {
+    "EPERM": "the sender's own firewall drops outgoing packets",
+    "ENETUNREACH": "the sender has no route to it",
+    "EHOSTUNREACH": "the sender has no route to it",
+}
+_PLACES = {"ufw": 0, "iptables": 0, "firewalld": 1, "nftables": 3}
+"""The number of words with which a node says where each firewall takes new rules."""
+_PERSISTENCE = {
+    "nftables": "add the rules to /etc/nftables.conf to keep them after a restart",
+    "iptables": "save the rules to keep them after a restart",
+}
+
+Firewall = tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Fix:
+    """What to do about some nodes.
+
+    Parameters:
+        nodes: their names as text.
+        firewall: the names of their firewalls; "" if none of them explains the blocked ports.
+        commands: shell commands for these nodes.
+        remark: what else to do, as a clause.
+    """
+
+    nodes: str
+    firewall: str
+    commands: Sequence[str]
+    remark: str
+
+    def finding(self) -> Finding:
+        if not self.commands:
+            return Finding(self.nodes, "showed no rule against incoming packets", hint=self.remark)
+        hint = f"run `{'; '.join(self.commands)}` there as root, and {self.remark}"
+        return Finding(self.nodes, f"must open these ports in {self.firewall}", hint=hint)
+
+    def lines(self) -> list[str]:
+        if not self.commands:
+            return [f"no rule against incoming packets was found on {self.nodes}: {self.remark}"]
+        heading = f"to open them in {self.firewall}, run as root on {self.nodes}:"
+        return [heading, *(f"  {command}" for command in self.commands), self.remark]
+
+
+def port_names(ports: Iterable[Port]) -> str:
+    """Return text such as "TCP 2377, 7946 and UDP 4789"."""
+    groups = [
+        f"{protocol.upper()} {', '.join(map(str, numbers))}" if numbers else "ESP (IP protocol 50)"
+        for protocol, numbers in _by_protocol(ports)
+    ]
+    return " and ".join(groups)
+
+
+def blocked_ports(measurement: Measurement) -> list[Finding]:
+    """Return which nodes cannot reach which, and on which ports, in at most MAX_LINES findings."""
+    pairs: dict[tuple[Node, Node], list[Link]] = {}
+    for link in measurement.blocked:
+        pairs.setdefault((link.sender, link.receiver), []).append(link)
+    groups: dict[tuple[str, str], list[tuple[Node, Node]]] = {}
+    for pair, links in pairs.items():
+        error = max(measurement.blocked[link] for link in links)
+        key = port_names(link.port for link in links), _SEND_ERRORS.get(error, error)
+        groups.setdefault(key, []).append(pair)
+    findings = []
+    for (ports, reason), group in groups.items():
+        for part in [[pair] for pair in group] if len(pairs) <= MAX_LINES else [group]:
+            senders, receivers = (_some(nodes) for nodes in zip(*part, strict=True))
+            findings.append(Finding(senders, f"cannot reach {receivers} on {ports}", reason))
+    if len(findings) > MAX_LINES:
+        rest = [pair for group in list(groups.values())[MAX_LINES - 1 :] for pair in group]
+        senders, receivers = (_some(nodes) for nodes in zip(*rest, strict=True))
+        ports = port_names(link.port for pair in rest for link in pairs[pair])
+        findings[MAX_LINES - 1 :] = [Finding(senders, f"cannot reach {receivers} on {ports}")]
+    return findings
+
+
+def fixes(view: ClusterView, measurement: Measurement) -> list[Fix]:
+    """Look at the firewalls of the nodes that were not reached. Return a fix per kind.
+
+    All nodes get the same ports, so that one command serves all of them, whatever their roles are.
+    """
+    ports = {link.port for link in measurement.blocked}
+    addresses = sorted(measurement.addresses)
+    names = {link.receiver.name for link in measurement.blocked}
+    receivers = [node for node in view.nodes if node.name in names]
+    firewalls: dict[str, tuple[Firewall, ...]] = {}
+
+    def look(node: Node) -> Iterator[Finding]:
+        interface = measurement.interfaces.get(node.name, ("", 0))[0]
+        arguments = [interface, sorted({port.number for port in ports}), addresses]
+        rows = view.probe(node, "network", "firewalls", arguments, action="read its firewall")
+        with suppress(TypeError, KeyError, IndexError):
+            firewalls[node.name] = tuple(tuple(row) for row in rows if _is_valid(row))
+        return iter(())
+
+    view.for_each(receivers, look)
+    groups: dict[tuple[Firewall, ...], list[str]] = {}
+    for node in receivers:
+        groups.setdefault(firewalls.get(node.name, ()), []).append(node.name)
+    result = []
+    for own, members in groups.items():
+        nodes = grouping.names(members, complete=True)
+        if len(members) == len(view.nodes) > grouping.FEW:
+            nodes = "every node"
+        kinds = list(dict.fromkeys(firewall[0] for firewall in own))
+        lines = [line for firewall in own for line in commands(firewall, ports, addresses)]
+        remarks = [_PERSISTENCE[kind] for kind in kinds if kind in _PERSISTENCE]
+        remarks.append("if the ports stay blocked, allow them in the provider's security group too")
+        remark = "; ".join(remarks) if own else _elsewhere(measurement, ports, addresses)
+        result.append(Fix(nodes, " and ".join(kinds), lines, remark))
+    return result
+
+
+def commands(firewall: Firewall, ports: Collection[Port], addresses: Sequence[str]) -> list[str]:
+    """Return the shell commands that allow ports from addresses, ahead of any rule against them."""
+    kind, *place = firewall
+    lines = []
+    for version in (4, 6):
+        sources = [address for address in addresses if (":" in address) == (version == 6)]
+        if not sources or place[:1] == ["ip" if version == 6 else "ip6"]:
+            continue
+        rules = [
+            rule
+            for protocol, numbers in _by_protocol(ports)
+            for rule in _rules(kind, place, version, protocol, ",".join(map(str, numbers)), sources)
+        ]
+        loop = f"for a in {' '.join(sources)}; do {'; '.join(rules)}; done"
+        lines += rules if kind == "nftables" else [loop]
+    return lines
+
+
+def _rules(
+    kind: str, place: Sequence[str], version: int, protocol: str, ports: str, sources: Sequence[str]
+) -> Iterator[str]:
+    """Yield the commands for a protocol. Except for nftables, ``$a`` stands for each source."""
+    if kind == "nftables":
+        match = f"{protocol} dport {{ {ports} }}" if ports else "meta l4proto esp"
+        source = f"{'ip6' if version == 6 else 'ip'} saddr {{ {','.join(sources)} }}"
+        yield f"nft 'insert rule {' '.join(place)} {source} {match} accept'"
+    elif kind == "ufw":
+        yield f"ufw prepend allow proto {protocol} from $a to any" + (ports and f" port {ports}")
+    elif kind == "iptables":
+        program = "ip6tables" if version == 6 else "iptables"
+        match = ports and f" -m multiport --dports {ports}"
+        yield f"{program} -I INPUT -s $a -p {protocol}{match} -j ACCEPT"
+    else:
+        match = f"port port=$p protocol={protocol}" if ports else "protocol value=esp"
+        rule = f"rule family=ipv{version} source address=$a {match} accept"
+        # Both forms are needed, because a reload would discard the rules that are not permanent.
+        command = (
+            f'for o in "" --permanent; do firewall-cmd $o --zone={place[0]} '
+            f'--add-rich-rule="{rule}"; done'
+        )
+        yield f"for p in {ports.replace(',', ' ')}; do {command}; done" if ports else command
+
+
+def _elsewhere(measurement: Measurement, ports: Collection[Port], addresses: Sequence[str]) -> str:
+    """Return the advice for nodes whose own firewalls let the packets in."""
+    if "EPERM" in measurement.blocked.values():
+        return f"allow outgoing {port_names(ports)} to the other nodes in the senders' firewalls"
+    advice = (
+        f"allow {port_names(ports)} from {', '.join(addresses)} in the provider's security group, "
+        "or in the firewall between the nodes"
+    )
+    reached = {link.receiver for link in measurement.tried if link not in measurement.blocked}
+    cut_off = [link.receiver for link in measurement.blocked if link.receiver not in reached]
+    if new := [node for node in cut_off if node.name in measurement.joining]:
+        advice += (
+            f"; if the other nodes cannot use the address {new[0].address} at all, set another "
+            "cluster_address in an inventory, and run `provision up` with it"
+        )
+    return advice
+
+
+def _by_protocol(ports: Iterable[Port]) -> list[tuple[str, list[int]]]:
+    numbers: dict[str, set[int]] = {}
+    for port in ports:
+        numbers.setdefault(port.protocol, set()).update([] if port == ESP else [port.number])
+    return [(name, sorted(numbers[name])) for name in ("tcp", "udp", "esp") if name in numbers]
+
+
+def _some(nodes: Iterable[Node]) -> str:
+    return grouping.names(list(dict.fromkeys(node.name for node in nodes)))
+
+
+def _is_valid(row: Sequence[str]) -> bool:
+    """Return whether a node's description of a firewall is safe to put into a command."""
+    is_plain = all(re.fullmatch(r"\w[\w./-]*", word, re.ASCII) for word in row)
+    return is_plain and _PLACES.get(row[0]) == len(row) - 1

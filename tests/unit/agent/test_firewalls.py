@@ -1,0 +1,66 @@
+"""Only the chains that can drop the nodes' packets need a new rule."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from provision.agent.firewalls import dropping_chains, iptables_can_drop
+
+
+def match(kind: str, field: str, right: Any, op: str = "==") -> dict[str, Any]:
+    left = {kind: {"field" if kind == "payload" else "key": field}}
+    return {"match": {"op": op, "left": left, "right": right}}
+
+
+def chains(*conditions: Any, hook: str = "input", table: str = "mine") -> list[Any]:
+    """Return the result for a base chain that jumps to a rule that drops."""
+    place = {"family": "inet", "table": table}
+    ruleset = [
+        {"chain": {**place, "name": "base", "hook": hook, "policy": "accept"}},
+        {"chain": {**place, "name": "rest"}},
+        {"rule": {**place, "chain": "base", "expr": [{"jump": {"target": "rest"}}]}},
+        {"rule": {**place, "chain": "rest", "expr": [*conditions, {"drop": None}]}},
+    ]
+    return dropping_chains(ruleset, [4789], ["10.0.0.1", "10.0.0.2"])
+
+
+@pytest.mark.parametrize(
+    "conditions",
+    [
+        [],
+        [match("payload", "dport", 4789)],
+        [match("payload", "dport", {"set": [22, {"range": [4000, 5000]}]})],
+        [match("payload", "dport", 22, "!="), match("meta", "iifname", "eth0")],
+        [match("payload", "saddr", {"prefix": {"addr": "10.0.0.0", "len": 8}})],
+        [match("payload", "saddr", "@trusted", "!="), match("ct", "state", ["new"], "in")],
+    ],
+)
+def test_a_rule_that_can_match_names_its_base_chain(conditions: list[Any]) -> None:
+    assert chains(*conditions) == [("inet", "mine", "base")]
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        match("payload", "dport", 22),
+        match("payload", "saddr", "@banned"),
+        match("payload", "saddr", {"prefix": {"addr": "10.0.0.0", "len": 8}}, "!="),
+        match("ct", "state", "invalid", "in"),
+        match("meta", "length", 1400, ">"),
+    ],
+)
+def test_rules_for_other_packets_are_left_alone(condition: Any) -> None:
+    assert chains(condition) == []
+
+
+def test_chains_of_forwarded_packets_and_of_firewalld_are_left_alone() -> None:
+    assert chains(hook="forward") == chains(table="firewalld") == []
+
+
+def test_dockers_own_iptables_rules_are_no_firewall() -> None:
+    docker = "-P INPUT ACCEPT\n-P FORWARD DROP\n-A FORWARD -j DOCKER\n-A DOCKER -i br0 -j DROP\n"
+    assert not iptables_can_drop(docker)
+    assert iptables_can_drop(docker + "-A INPUT -j mine\n-A mine -p udp -j REJECT\n")
+    assert iptables_can_drop("-P INPUT DROP\n")
