@@ -15,6 +15,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
+    from provision.cluster.declaration import DeclaredNode
 
 _DEFAULT_SETTINGS = {"nodes": 3, "cpus": 2, "memory": 2048}
 
@@ -75,7 +76,6 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], joi
     exists, it declares a new cluster with the name of the folder. Existing files are never changed.
     """
     from provision.cluster.project_file import FILE, SCHEMA
-    from provision.cluster.servers import destination
     from provision.resources import resource
 
     copies = {path: source for kind in kinds for path, source in _FILES[kind].items()}
@@ -105,7 +105,7 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], joi
         click.echo(f"{FILE} has the settings of the existing cluster '{cluster.name}'")
         _settle_project(settings(ctx), cluster, join=join, is_named=bool(name))
         machines = [node for node in cluster.declaration.nodes if not node.is_numbered]
-        omitted_machines = [machine.name for machine in machines if destination(machine) is None]
+        omitted_machines = [machine.name for machine in machines if _server_text(machine) is None]
         if omitted_machines:
             click.echo(
                 f"{FILE} cannot describe these machines, but `provision up` keeps them: "
@@ -114,6 +114,16 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], joi
         steps([("provision plan", "show what `provision up` would change")])
     elif is_new:
         steps([("provision up", "create the cluster")])
+
+
+def _server_text(node: DeclaredNode) -> str | None:
+    """Return the entry of ``servers`` that declares a machine, or None if there is none."""
+    from provision.cluster.servers import destination
+
+    path = Path(node.inventory)
+    if not node.inventory or not (node.inventory_variables or path.exists()):
+        return destination(node)
+    return f"./{path.relative_to(Path.cwd())}" if path.is_relative_to(Path.cwd()) else str(path)
 
 
 def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named: bool) -> None:
@@ -180,7 +190,6 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
     """
     from provision.cluster.project_file import stored_variables
     from provision.cluster.request import default_managers
-    from provision.cluster.servers import destination
     from provision.machines.registry import effective_options
     from provision.machines.releases import is_codename
 
@@ -208,9 +217,8 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
         for key, value in cluster.driver_options.items()
         if local_options.get(key) != value
     }
-    values["servers"] = [
-        text for node in declaration.servers if not node.is_numbered and (text := destination(node))
-    ]
+    texts = (_server_text(node) for node in declaration.servers if not node.is_numbered)
+    values["servers"] = list(dict.fromkeys(filter(None, texts)))
     values["consul"] = {"secure": False} if declaration.insecure_consul else {}
     values["consul"] |= {} if declaration.has_consul else {"enabled": False}
     switches = {

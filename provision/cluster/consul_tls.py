@@ -6,6 +6,7 @@ https://developer.hashicorp.com/consul/docs/secure/encryption/tls/mtls
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from provision.cluster import certificates
 from provision.cluster.certificates import Pair
 from provision.cluster.cluster import Cluster
 from provision.cluster.docker_tls import RENEW_BEFORE, Expiry, TlsFiles, Write, refuse_lost_key
+from provision.cluster.inventories.source import LostInventory
 from provision.cluster.node_variables import setting
 from provision.errors import UsageError
 from provision.inventory import load_inventory
@@ -147,7 +149,16 @@ def expiries(cluster: Cluster) -> list[Expiry]:
 
 
 def _datacenter(cluster: Cluster) -> str:
-    return str(setting(cluster, cluster.declaration.names[0], "consul_datacenter", DATACENTER))
+    name = cluster.declaration.managers[0].name
+    try:
+        return str(setting(cluster, name, "consul_datacenter", DATACENTER))
+    except LostInventory:  # An export has the certificates, but not the user's inventory.
+        files = files_of(cluster.store)
+        pair = files.read(files.server(name))
+        matches = (
+            re.fullmatch(r"server\.([^.]+)\.consul", n) for n in (pair.names if pair else ())
+        )
+        return next((match[1] for match in matches if match), DATACENTER)
 
 
 def _is_current(pair: Pair, authority: Pair) -> bool:

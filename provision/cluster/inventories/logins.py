@@ -10,6 +10,7 @@ from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.names import BECOME_PASSWORDS, LOGIN_PASSWORDS
 from provision.errors import ProvisionError
+from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.transport.target import Become, Target
 
@@ -93,16 +94,17 @@ def _from_variables(
     return None
 
 
-def run_options(declaration: Declaration) -> dict[str, Any]:
+def run_options(declaration: Declaration, endpoints: Mapping[str, Endpoint]) -> dict[str, Any]:
     """Return the passwords of the command as arguments of ``RunOptions``."""
     given, servers = passwords.current(), declaration.servers
     if not servers:
         return {}
     path = first_inventory(declaration)
+    users = {endpoints[node.name].user for node in servers if node.name in endpoints}
     return {
         "vault": given.for_vault(path),
         "password": given.for_login(path),
-        "become_password": given.for_become(path),
+        "become_password": given.for_become(path) if users - {"root"} else None,
     }
 
 

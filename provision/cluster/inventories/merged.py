@@ -31,8 +31,12 @@ def load(store: ClusterStore, declaration: Declaration) -> Inventory:
         LostInventory: an inventory that has settings of the cluster does not exist.
         InventoryError: an inventory is not valid, or cannot be decrypted.
     """
-    vault = passwords.current().for_vault(first_inventory(declaration))
-    inventory = load_inventory([str(store.inventory)] * store.inventory.exists(), vault=vault)
+    given, path = passwords.current(), first_inventory(declaration)
+    inventory = load_inventory(
+        [str(store.inventory)] if store.inventory.exists() else [],
+        vault=given.for_vault(path),
+        **(given.inventory_settings(path) if path else {}),
+    )
     add_to(inventory, store, declaration)
     return inventory
 

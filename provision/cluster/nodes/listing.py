@@ -112,8 +112,11 @@ def overview(workspace: Path, name: str, hosts: Collection[str] = ()) -> list[No
         return []
     if hosts and not any(node.name in hosts for node in cluster.nodes):
         return []
-    with SessionPool() as sessions:
-        return describe(cluster.view(sessions))
+    try:
+        with SessionPool() as sessions:
+            return describe(cluster.view(sessions))
+    except ProvisionError:  # A password is missing, which the command has reported.
+        return []
 
 
 def describe(view: ClusterView) -> list[NodeRecord]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import shlex
 from collections.abc import Iterator, Mapping
@@ -99,7 +100,7 @@ def _other_settings(target: Target, become: Become) -> dict[str, str]:
             "ansible_become_flags": become.flags,
             "ansible_become_method": become.method,
             "ansible_python_interpreter": target.python,
-            "ansible_ssh_timeout": target.connect_timeout,
+            "ansible_ssh_timeout": math.ceil(target.connect_timeout),
             "provision_ssh_client": target.client,
         }
 

@@ -47,6 +47,8 @@ def cluster_of(inventory: Path) -> Any:
         store=store,
         project=ProjectFile(),
         variables={},
+        declaration=SimpleNamespace(servers=[]),
+        endpoints={},
         inventory=lambda: load_inventory([str(inventory)]),
     )
 

@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-import json
 import re
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.project_file import FILE, read_project_file
+from provision.cluster.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.workloads.examples import EXAMPLES, require
 from provision.errors import UsageError
-from provision.inventory import load_inventory
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
 
 
 def cluster(folder: Path, variables: dict[str, bool]) -> Any:
-    inventory = folder / "hosts.yml"
-    inventory.write_text(json.dumps({"all": {"hosts": {"n1": {}}, "vars": variables}}))
-    return SimpleNamespace(name="lab", inventory=lambda: load_inventory([str(inventory)]))
+    lab = static_cluster(folder, {"lab-node-1": Endpoint("127.0.0.1", "root", 1)})
+    ProjectFile(variables=variables).store_variables(lab.store)
+    return lab
 
 
 @pytest.mark.parametrize("variables", [{"consul_services": True}, {"monitoring": True}])
@@ -36,7 +33,7 @@ def test_traefik_runs_if_services_are_registered_in_consul(
 def test_traefik_is_refused_if_services_are_not_registered_in_consul(
     tmp_path: Path, variables: dict[str, bool]
 ) -> None:
-    with pytest.raises(UsageError, match="services on n1 are not registered in Consul"):
+    with pytest.raises(UsageError, match="services on lab-node-1 are not registered in Consul"):
         require(cluster(tmp_path, variables), EXAMPLES["traefik"])
 
 
