@@ -77,6 +77,9 @@ def _keys(hop: Hop, tried: list[str]) -> Iterator[tuple[str, PKey]]:
         from paramiko import Agent
 
         for agent_key in Agent().get_keys():
+            # Paramiko signs before it asks, so an unrelated security key would wait for a touch.
+            if hop.password is not None and agent_key.get_name().startswith("sk-"):
+                continue
             yield f"ssh-agent's {agent_key.comment or agent_key.get_name()}", agent_key
 
 

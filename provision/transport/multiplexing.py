@@ -147,7 +147,7 @@ class OpenSshConnection:
         If the server refuses another session (MaxSessions), ssh logs in again by itself.
         """
         lines = ["ControlMaster=no", "BatchMode=yes", "ClearAllForwardings=yes", "LogLevel=ERROR"]
-        first = ["-T", *as_options(*lines), *self._control_path()]
+        first = ["-T", *as_options(*lines), *self.control_path()]
         argv = [self._program, *first, *self._arguments, command]
         try:
             return children.start(argv, stdin=stdin, stdout=stdout, stderr=stderr)
@@ -175,7 +175,7 @@ class OpenSshConnection:
     def _master_answers(self) -> bool:
         try:
             subprocess.run(
-                [self._program, "-O", "check", *self._control_path(), *self._arguments],
+                [self._program, "-O", "check", *self.control_path(), *self._arguments],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 timeout=openssh.DEAD_AFTER,
@@ -185,7 +185,7 @@ class OpenSshConnection:
             return False
         return True
 
-    def _control_path(self) -> list[str]:
+    def control_path(self) -> list[str]:
         """Return the option that names the own master's socket, if there is one."""
         return (
             as_options(f"ControlPath={openssh.quoted_path(self._socket)}") if self._socket else []
@@ -228,7 +228,7 @@ class OpenSshConnection:
         deadline = Deadline(math.ceil(target.connect_timeout) * steps)
         with deadline.turn_at(*first_server, target.name) as server:
             log = self._run_master(deadline)
-            if log is not None and not proxy and "timed out" in log:
+            if log is not None and not proxy and "timed out" in login_errors.last_lines(log):
                 server.silent(login_errors.login_error(target, log, settings))
             return log
 
@@ -241,7 +241,7 @@ class OpenSshConnection:
             "LogLevel=DEBUG1",
             *self._cipher_order(),
         ]
-        argv = [self._program, "-N", *as_options(*lines), *self._control_path(), *self._arguments]
+        argv = [self._program, "-N", *as_options(*lines), *self.control_path(), *self._arguments]
         log_file = path.with_suffix(".log")
         with log_file.open("w+b") as log, contextlib.ExitStack() as turn:
             log_file.unlink()

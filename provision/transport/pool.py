@@ -76,6 +76,12 @@ class Shelf(Generic[T]):
             item.close()
         future.set_result(item)
 
+    def peek(self, key: Hashable) -> T | None:
+        """Return an object if it is open and alive."""
+        with self._lock:
+            future = self._items.get(key)
+            return future.result() if future and future.done() and future.result().alive else None
+
     def take(self, matches: Callable[[Hashable], bool]) -> list[T]:
         """Remove and return the objects whose keys match."""
         with self._lock:
@@ -180,6 +186,11 @@ class SessionPool:
     def user(self, target: Target) -> str:
         """Return the user that logs in. Raises Unreachable."""
         return self._connection(target).user
+
+    def shared_login(self, target: Target) -> list[str]:
+        """Return options with which another ssh process shares a login, if there is one."""
+        connection = self._connections.peek(target)
+        return connection.control_path() if isinstance(connection, OpenSshConnection) else []
 
     def reset(self, target: Target) -> None:
         _close_all(self._sessions.take(lambda key: key[0] == target))  # type: ignore[index]

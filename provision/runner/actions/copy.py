@@ -9,14 +9,14 @@ import functools
 import itertools
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from provision.agent.modules.copy import SPEC
 from provision.errors import TaskFailed
 from provision.runner.context import Action, TaskContext
-from provision.runner.files.contents import MAX_INLINE_SIZE, Content
+from provision.runner.files.contents import MAX_INLINE_SIZE, MIN_SHARED_SIZE, Content
 from provision.runner.files.folders import Part, Tree
 from provision.runner.files.lookup import find, read
 from provision.runner.outcome import Result
@@ -81,7 +81,23 @@ def send(
 
 
 def _content(context: TaskContext, path: Path) -> Content:
-    return context.run.contents.get(path, context.args["decrypt"], context.task.at)
+    get = functools.partial(
+        context.run.contents.get, path, context.args["decrypt"], context.task.at
+    )
+    if context.opened is not None or not _is_large(path):
+        return get()
+    # Log in while the file is being read and hashed.
+    with ThreadPoolExecutor(1) as reader:
+        content = reader.submit(get)
+        _ = context.session
+        return content.result()
+
+
+def _is_large(path: Path) -> bool:
+    try:
+        return path.stat().st_size >= MIN_SHARED_SIZE
+    except OSError:  # Reading the file reports the reason.
+        return False
 
 
 def _common_args(args: dict[str, Any]) -> dict[str, Any]:

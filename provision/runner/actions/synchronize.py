@@ -16,6 +16,7 @@ from provision.runner.context import Action, TaskContext
 from provision.runner.files.lookup import find
 from provision.runner.outcome import Result
 from provision.transport import openssh
+from provision.transport.pool import SessionPool
 from provision.transport.target import Target
 
 _ITEM = re.compile(r"(?m)^(?:[<>ch.][fdLDS]\S{9}|\*deleting) ")
@@ -105,9 +106,12 @@ def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
         checking = "yes" if args["verify_host"] else "accept-new"
         command = ["ssh", *openssh.as_options("BatchMode=yes", f"StrictHostKeyChecking={checking}")]
         return command + (["-p", str(port)] if port else []) + (["-i", *keys] if keys else [])
+    first = openssh.as_options("BatchMode=yes", "ControlMaster=no", "ClearAllForwardings=yes")
+    is_same_login = port == target.port and not keys and args["set_remote_user"]
+    if is_same_login and isinstance(context.run.sessions, SessionPool):
+        first += context.run.sessions.shared_login(target)
     # rsync names the user itself.
     target = replace(target, port=port, user=None, key_files=keys or target.key_files)
-    first = openssh.as_options("BatchMode=yes", "ControlMaster=no", "ClearAllForwardings=yes")
     return [target.ssh_executable, *first, *openssh.options(target)]
 
 

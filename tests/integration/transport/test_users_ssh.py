@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,7 @@ from provision.transport.session import Request
 from provision.transport.ssh_arguments import with_arguments
 from provision.transport.target import Become, Target
 from provision.waiting import attempts
+from tests import forked
 from tests.ssh_home import SshHome, ssh_home
 
 pytestmark = pytest.mark.node
@@ -161,6 +163,22 @@ def test_a_configuration_that_works_for_ssh_works_for_provision(
     assert output(pool, "id -un") == "web"
 
 
+@pytest.mark.parametrize("name", ["Match final all", "an unrelated security key", "ProxyCommand"])
+def test_paramiko_gets_its_settings_from_ssh(
+    pool: SessionPool, home: SshHome, keys: Keys, name: str
+) -> None:
+    home.configure(CONFIGURATIONS[name].format(keys=keys.folder))
+    assert output(pool, "id -un", dataclasses.replace(WEB, password="unused")) == "web"
+
+
+@pytest.mark.long
+def test_a_jump_host_is_not_flooded_with_logins(pool: SessionPool, web: SshHome) -> None:
+    web.configure("Host web\n  ProxyJump bastion")
+    targets = [Target(f"web{number}", address="web") for number in range(30)]
+    with ThreadPoolExecutor(len(targets)) as threads:
+        assert set(threads.map(lambda target: pool.raw(target, "true")[0], targets)) == {0}
+
+
 def test_the_agents_key_is_used_if_the_configured_one_is_refused(
     pool: SessionPool, home: SshHome, keys: Keys, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -275,6 +293,24 @@ def test_play_passes_the_inventorys_arguments_to_its_ssh_program(
     assert "no effect" not in result.stdout + result.stderr
     assert "provision.transport.multiplexing" in result.stderr
     assert "paramiko" not in result.stderr
+
+
+def test_synchronize_shares_the_login_behind_a_jump_host(web: SshHome, tmp_path: Path) -> None:
+    web.configure("Host web\n  HostName 127.0.0.1\n  RequestTTY force")
+    # rsync is not on the node, so a program in its place reports the login.
+    report = "echo login $SSH_CONNECTION >&2; false"
+    unshared = {"src": "/etc/hostname", "dest": "/tmp/", "rsync_path": report, "dest_port": 22}
+    tasks = [
+        {"shell": "echo login $SSH_CONNECTION", "register": "own"},
+        {"synchronize": {**unshared, "dest_port": None}, "register": "a", "ignore_errors": True},
+        {"synchronize": unshared, "register": "b", "ignore_errors": True},
+        {"assert": {"that": ["own.stdout in a.msg", "own.stdout not in b.msg"]}},
+        {"assert": {"that": "'login 127.0.0.1' in b.msg"}},
+    ]
+    (tmp_path / "play.yml").write_text(json.dumps([{"hosts": "web", "tasks": tasks}]))
+    arguments = ["play", "-i", "web,", "--ssh-common-args=-J bastion", "play.yml"]
+    result = forked.run(arguments, cwd=tmp_path, env=dict(os.environ), timeout=120)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def test_all_sessions_on_a_host_share_one_login_until_a_reset(
