@@ -110,7 +110,8 @@ class DockerDriver:
             volumes.check(self._engine, cluster, spec.name)
         if note := disk_note(self._engine.info, specs):
             progress("", f"note: {note}")
-        for image in sorted({spec.image or "" for spec in specs}):
+        # Existing machines do not need their image, which may have been removed or superseded.
+        for image in sorted({spec.image or "" for spec in specs if spec.name not in existing}):
             self._images.ensure(image or None, progress)
         network = docker_network.ensure(self._engine, cluster, progress)
         if is_routable(network):

@@ -36,11 +36,13 @@ class Online:
     Parameters:
         up_output: the output of `provision up`.
         requests: ``METHOD PATH`` of each request to the HTTPS server.
+        variables: the variables of `provision up`, as JSON.
     """
 
     cluster: CommandLine
     up_output: str
     requests: list[str]
+    variables: str
 
 
 @pytest.fixture(scope="module")
@@ -72,7 +74,7 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
             for number in (1, 2, 3):
                 cluster.on(number, "echo http_proxy=http://127.0.0.1:9 >> /etc/environment")
             cluster.run("bootstrap")
-            yield Online(cluster, up_output, requests)
+            yield Online(cluster, up_output, requests, json.dumps(variables))
         finally:
             if cluster.state.exists():
                 cluster.run("down", "--yes", expect=None)

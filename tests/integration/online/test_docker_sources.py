@@ -48,12 +48,14 @@ class Servers:
 
     Parameters:
         faults: the statuses of the repository's next answers to HEAD requests.
+        requests: the paths that the repository was asked for.
     """
 
     folder: Path
     nodes: list[RealNode]
     url: str
     faults: list[int] = field(default_factory=list)
+    requests: list[str] = field(default_factory=list)
 
     def on(self, command: str, node: int = 0) -> str:
         target = self.nodes[node]
@@ -97,6 +99,7 @@ class Servers:
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
     site = str(download_sites())
     faults: list[int] = []
+    requests: list[str] = []
 
     class Handler(SimpleHTTPRequestHandler):
         def __init__(self, *arguments: Any) -> None:
@@ -109,6 +112,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
             return super().translate_path(path.replace("/key-only/debian/gpg", "/linux/debian/gpg"))
 
         def send_head(self) -> Any:
+            requests.append(self.path)
             if self.path.startswith("/private/") and not self.headers["Authorization"]:
                 self.send_response(401)
                 self.send_header("WWW-Authenticate", 'Basic realm="mirror"')
@@ -128,7 +132,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         url = f"http://{default_address()}:{server.server_port}/linux"
         try:
-            yield Servers(tmp_path_factory.mktemp("project"), lab.grow(2), url, faults)
+            yield Servers(tmp_path_factory.mktemp("project"), lab.grow(2), url, faults, requests)
         finally:
             server.shutdown()
             lab.destroy()
@@ -257,3 +261,17 @@ def test_a_new_node_gets_the_major_version_of_its_cluster(servers: Servers) -> N
     servers.play(nodes=(1,), docker_cluster_source="docker-ce", docker_cluster_version=major)
     assert "Candidate: 5:99.0.0" in servers.on("apt-cache policy docker-ce", 1)
     assert offered_version() in servers.on("dockerd --version", 1)
+
+
+def test_an_installed_docker_needs_the_repository_only_if_its_entry_changes(
+    servers: Servers,
+) -> None:
+    servers.requests.clear()
+    assert "changed=0" in servers.play(nodes=(1,), docker_source="docker-ce")
+    assert servers.requests == []
+    url = servers.url.replace("/linux", "/key-only")
+    for _ in range(2):  # The entry stays after the first failure.
+        output = servers.play(
+            nodes=(1,), expect=2, docker_source="docker-ce", docker_repository_url=url
+        )
+        assert "does not have a Release file" in output

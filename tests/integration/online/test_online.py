@@ -10,6 +10,7 @@ import re
 import docker
 import pytest
 
+from tests.integration.command_line import changes
 from tests.integration.online.conftest import Online
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
@@ -28,6 +29,15 @@ def test_up_installs_from_a_registry_and_the_vendors_releases(online: Online) ->
     packages = online.cluster.on(1, "dpkg-query -W -f '${Package} ' 'docker*' 'containerd*'")
     assert {"docker-ce", "docker-ce-cli", "containerd.io"} <= set(packages.split())
     assert "/usr/local/bin/consul" in online.cluster.on(1, "command -v consul")
+
+
+def test_up_without_changes_downloads_nothing(online: Online) -> None:
+    online.cluster.on(1, "rm -rf /var/lib/apt/lists/*")
+    requests = list(online.requests)
+    sources = "docker_source=docker-ce consul_source=release"
+    assert changes(online.cluster.run("up", "-e", online.variables, "-e", sources).stdout) == 0
+    assert online.requests == requests
+    assert online.cluster.on(1, "ls /var/lib/apt/lists") == ""
 
 
 def test_every_check_passes_with_the_containerd_image_store(online: Online) -> None:

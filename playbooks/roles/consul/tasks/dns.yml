@@ -68,12 +68,19 @@
       {{ consul_resolved_config.stdout_lines | default([]) | select('match', 'DNS *=') | map('regex_replace', '^DNS *= *', '')
          | map('split') | flatten | map('regex_replace', '[#%].*$', '') | reject('equalto', '127.0.0.1') | unique | list }}
 
+# apt would fetch its package lists even if the package is installed.
+- name: Check whether dnsmasq is installed
+  ansible.builtin.command: dpkg-query --status dnsmasq
+  register: consul_dnsmasq_package
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
 - name: Install dnsmasq
   ansible.builtin.apt:
     name: dnsmasq
     install_recommends: false
-    update_cache: true
-    cache_valid_time: 3600
+    cache_valid_time: "{{ omit if consul_dnsmasq_package.stdout is search('ok installed') else 3600 }}"
 
 - name: Start dnsmasq
   ansible.builtin.systemd_service:

@@ -9,13 +9,22 @@
     mode: "0755"
   register: consul_staging
 
+# apt would fetch its package lists even if the package is installed.
+- name: Check whether unzip is installed
+  ansible.builtin.command: dpkg-query --status unzip
+  register: consul_unzip_package
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when: consul_chosen_file is search('\.zip$')
+
 - name: Install unzip
   ansible.builtin.apt:
     name: unzip
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
-  when: consul_chosen_file is search('\.zip$')
+  when: consul_unzip_package is not skipped and consul_unzip_package.stdout is not search('ok installed')
 
 - name: Unpack the new program
   ansible.builtin.unarchive:

@@ -15,15 +15,23 @@
     state: absent
   loop: "{{ docker_own_entries if docker_is_fallback | bool else [] }}"
 
-- name: Add Docker's repository
-  ansible.builtin.include_tasks: repository.yml
-  when: docker_adds_repository | bool
+- name: Fetch the package lists if something is missing
+  vars:
+    docker_lacks_packages: >-
+      {{ (docker_packages_of_source[docker_chosen_source] + docker_extra_packages)
+         | difference(docker_origin.stdout | regex_findall('(?m)^has (.+)')) | length > 0 }}
+  block:
+    - name: Add Docker's repository
+      ansible.builtin.include_tasks: repository.yml
+      when:
+        - docker_adds_repository | bool
+        - docker_lacks_packages | bool or 'current' not in docker_origin.stdout_lines or docker_own_entries | length > 1
 
-- name: Update the package lists
-  ansible.builtin.apt:
-    update_cache: true
-  changed_when: false
-  when: not docker_adds_repository | bool
+    - name: Update the package lists
+      ansible.builtin.apt:
+        update_cache: true
+      changed_when: false
+      when: not docker_adds_repository | bool and docker_lacks_packages | bool
 
 # Check mode does not fetch the package lists, so it cannot know the versions.
 - name: Select the version

@@ -69,8 +69,7 @@
   ansible.builtin.apt:
     name: apparmor
     install_recommends: false
-    update_cache: true
-    cache_valid_time: 3600
+    cache_valid_time: "{{ omit if 'has apparmor' in docker_origin.stdout_lines else 3600 }}"
   when: docker_apparmor.stdout == 'Y'
 
 - name: Install Docker's SDK for Python
@@ -79,7 +78,9 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
-  when: docker_python_sdk | bool
+  when:
+    - docker_python_sdk | bool
+    - "['has python3-docker', 'has python3-requests'] is not subset(docker_origin.stdout_lines)"
 
 - name: Run Docker with this configuration
   when: docker_start | bool

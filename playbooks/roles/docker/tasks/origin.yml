@@ -1,11 +1,15 @@
 ---
 # apt parses each file alone, because it reads none of them if two entries conflict. Like apt, the comparison ignores
 # the scheme and the credentials of a URL. Earlier releases of the role wrote docker.sources, which is also the name in
-# Docker's documentation, so only its content shows who wrote it.
+# Docker's documentation, so only its content shows who wrote it. The lines "has PACKAGE" and "current" let
+# later tasks download nothing if nothing is missing.
 - name: Read Docker's packages and repositories # noqa: risky-shell-pipe
   ansible.builtin.shell: |
     dpkg-query -W -f '${Package} ${db:Status-Status}\n' docker.io docker-ce docker-ce-cli 2>/dev/null |
       sed -nE '/ (not-installed|config-files)$/!s/^(\S+) .*/package \1/p'
+    dpkg-query -W -f '${db:Status-Status} ${Package} ${Package}=${Version}\n' \
+      {{ docker_known_packages | map('regex_replace', '=.*', '') | map('quote') | join(' ') }} 2>/dev/null |
+      sed -nE 's/^installed (\S+) (\S+)$/has \1\nhas \2/p'
     entries() {
       apt-get indextargets --no-release-info --format '$(REPO_URI) $(RELEASE)' -o Dir::Etc::SourceList="$1" \
         -o Dir::Etc::SourceParts=- 2>/dev/null | sed -E 's,^[^/]*//([^/]*@)?,,; s,/* , ,'
@@ -29,6 +33,25 @@
       echo "own $file"
       if entries "$file" | grep -qxF -e "$other_entries"; then echo "duplicate $file"; fi
     done
+    is_current() {
+      [ -s {{ docker_key_file | quote }} ] || return 1
+      for line in {{ docker_entry_lines | map('quote') | join(' ') }}; do grep -qsxF "$line" "$1" || return 1; done
+      # Node images have no package lists. If only this repository has none, it has never worked.
+      ls /var/lib/apt/lists/*Release >/dev/null 2>&1 || return 0
+      for list in $(apt-get indextargets --no-release-info --format '$(FILENAME)' -o Dir::Etc::SourceList="$1" \
+        -o Dir::Etc::SourceParts=- 2>/dev/null); do
+        if ls "$list"* >/dev/null 2>&1; then return 0; fi
+      done
+      return 1
+    }
+    if is_current {{ docker_sources_file | quote }}; then echo current; fi
+  vars:
+    docker_known_packages: >-
+      {{ docker_packages_of_source.values() | flatten + docker_extra_packages + ['apparmor', 'python3-docker', 'python3-requests'] }}
+    docker_entry_lines:
+      - "URIs: {{ docker_public_url }}"
+      - "Suites: {{ ansible_facts['distribution_release'] }}"
+      - "Signed-By: {{ docker_key_file }}"
   register: docker_origin
   changed_when: false
   check_mode: false
