@@ -21,7 +21,7 @@ from provision.cluster.sharing.origin import Origin
 from provision.terminal import clean, quantity
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, consul_api, overlay, services, swarm
+from provision.verify.checks import consul, consul_api, network, overlay, services, swarm
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks import versions as version_checks
 from provision.verify.checks.base import Check
@@ -200,6 +200,8 @@ def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tup
         return "provision up", f"install {software} on {incomplete}"
     if locked := names(node for node in nodes if node.swarm == "locked"):
         return "provision swarm unlock", f"let {locked} back into the swarm"
+    if network.ports.name in failed:
+        return None  # `bootstrap` stops at blocked ports, and their findings have the fix.
     if nodes and nodes[0].unformed:
         return forming_step(nodes[0].unformed)
     if nodes and all(node.is_new for node in nodes):
@@ -214,7 +216,13 @@ def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tup
 def _is_repairable(check: str) -> bool:
     unrepairable_checks = [
         check.name
-        for check in (*services.CHECKS, *overlay.CHECKS, *version_checks.CHECKS, tls_checks.renewal)
+        for check in (
+            *services.CHECKS,
+            *overlay.CHECKS,
+            *network.CHECKS,
+            *version_checks.CHECKS,
+            tls_checks.renewal,
+        )
     ]
     return check.startswith(("docker.", "consul.", "swarm.")) and check not in unrepairable_checks
 
@@ -297,6 +305,10 @@ def status(workspace: Path, name: str) -> Status:
             results = pool.map(lambda check: _check(view, check), all_checks)
             rows = ask_nodes(view, rows)
             checks = _without_unformed(list(results), rows[0].unformed)
+            needs_repair = any(check.findings and _is_repairable(check.name) for check in checks)
+            if needs_repair and (causes := network.find_blocked(view)):
+                ports = CheckStatus(network.ports.name, network.ports.description, causes)
+                checks = [ports, *checks]
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)

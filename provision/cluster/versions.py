@@ -15,6 +15,7 @@ from typing import Any
 from provision import deprecation
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.software import Software, is_consul_unused, survey
 from provision.cluster.upgrade_path import (
     VERSION,
@@ -295,12 +296,7 @@ def _consul_hint(installed: str, requested: str) -> str:
 
 def _declared(cluster: Cluster) -> dict[str, Any]:
     """Return the variables of the first node, with those of this command."""
-    variables: Mapping[str, Any] = {}
-    if cluster.store.inventory.exists():
-        inventory = cluster.inventory()
-        if host := next(iter(inventory.hosts.values()), None):
-            variables = inventory.variables(host)
-    declared = {**variables, **cluster.variables}
+    declared = declared_variables(cluster, cluster.declaration.names[0])
     if declared.get("consul_source") == "mirror":  # The role accepts these names, too.
         deprecation.warn("consul_source: mirror", "consul_source: release")
         declared["consul_source"] = "release"
