@@ -50,7 +50,8 @@ def leave(
     state, identity = _membership(view, node) if is_reachable else ("", "")
     manager = answering_manager(view, exclude=node)
     swarm_members = members(view, manager)
-    entries = [member for member in swarm_members if member.name == node.name]
+    # Only the ID finds a node whose host name has changed since it was recorded.
+    entries = [m for m in swarm_members if m.name == node.name or m.id == identity]
     if identity and identity not in [member.id for member in swarm_members]:
         raise UsageError(
             f"{node.name} is not in the same swarm as {manager.name}",

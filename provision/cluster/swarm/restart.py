@@ -14,7 +14,9 @@ from typing import Any
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
+from provision.agent.spec import FALSE_WORDS
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import setting
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.playbooks import run_playbooks
 from provision.cluster.survey.model import NodeSurvey, Survey
@@ -82,8 +84,10 @@ def configure(
         MachineError: the playbook or a restart failed. Run the same command again to continue.
     """
     outdated = Outdated()
-    setting = str(operation.cluster.variables.get("docker_restart")).lower()
-    may_restart = setting not in ("false", "no", "0")
+    may_restart = not any(
+        str(setting(operation.cluster, name, "docker_restart")).lower() in FALSE_WORDS
+        for name in names or operation.cluster.endpoints
+    )
     run_playbooks(
         operation.cluster,
         [playbook],

@@ -28,6 +28,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(120
 FQDN = "WEB_1.Corp.Example"
 LONG_NAME = "a" * 63 + "B"
 
+_OWN_FILES = "/etc/docker/daemon.json /etc/provision /var/lib/provision"
+
 _HARDEN = """
 set -e
 apt-get install -y --no-install-recommends sudo {shell}
@@ -88,7 +90,7 @@ class Site:
         assert result.returncode != 0, result.stdout
         assert not self.cli.state.exists()
         for server in (self.first, self.second):
-            assert not server.run("ls -d /etc/docker/* /*/provision /var/*/provision", check=False)
+            assert not server.run(f"ls -d {_OWN_FILES}", check=False)
         return " ".join(result.stderr.split())
 
 
@@ -240,8 +242,8 @@ def test_node_commands_take_the_name_in_the_cluster(site: Site) -> None:
 @pytest.mark.long
 def test_a_new_host_name_is_recorded_without_renaming_the_node(site: Site) -> None:
     set_host_name(site.second, "db-2")
-    error = site.cli.run("bootstrap", expect=None).stderr
-    assert "has the host name db-2; run `provision up`" in " ".join(error.split())
+    messages = site.cli.verify("-k", "right_machine", expect=2).values()
+    assert any("has the host name db-2" in text and "to record it" in text for text in messages)
     site.cli.run("up", *PACKAGES)
     eventually(lambda: "db-2" in site.first.run("docker node ls"), "the swarm knows the name")
     assert changes(site.cli.run("bootstrap").stdout) == 0
