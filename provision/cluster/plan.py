@@ -53,6 +53,7 @@ class Plan:
         variables: the old and new value of each variable that changes.
         addresses: the addresses of each existing server that answered.
         warnings: what users have to know about the addresses that this plan selects.
+        failures: the errors of the new servers that `up` would refuse.
     """
 
     old: Declaration | None
@@ -62,6 +63,7 @@ class Plan:
     variables: Mapping[str, tuple[Any, Any]] = field(default_factory=dict)
     addresses: Sequence[ServerAddresses] = ()
     warnings: Sequence[str] = ()
+    failures: Mapping[str, ProvisionError] = field(default_factory=dict)
 
     @property
     def before(self) -> Shape | None:
@@ -151,7 +153,8 @@ def plan(
             variables=variables,
             progress=progress,
         )
-        return with_dry_run(proposal, sessions) if install else proposal.plan
+        result = with_dry_run(proposal, sessions) if install else proposal.plan
+        return replace(result, failures=proposal.failures)
 
 
 def propose(
