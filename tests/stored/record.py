@@ -89,11 +89,15 @@ def on_node(command: str) -> None:
     subprocess.run(["ssh", "-F", config, NODE, "sudo sh -e"], input=command.encode(), check=True)
 
 
-def record_cluster(release: Release) -> None:
-    """Create a cluster with data, and record its state and its backups."""
+def create_node(release: Release, *options: str) -> None:
     # With an image, a release does not bake one and evict the images of other releases.
     image = NodeImages(Engine({}), "auto").ensure("bookworm", print)
-    release.run("docker", "up", "--driver", "docker", "--image", image, *SHAPE, *SOURCES)
+    release.run("docker", "up", "--driver", "docker", "--image", image, *SHAPE, *options)
+
+
+def record_cluster(release: Release) -> None:
+    """Create a cluster with data, and record its state and its backups."""
+    create_node(release, *SOURCES)
     release.run("docker", "bootstrap")
     release.run("docker", "node", "label", "1", "disk=ssd")
     secrets = cluster_folder("docker") / "group_vars" / "all" / "secrets.yml"
@@ -121,11 +125,12 @@ def record_exports(release: Release) -> None:
 
 
 def record_server(release: Release) -> None:
-    """Adopt the node as an existing server."""
+    """Adopt a new node as an existing server. The first one belongs to its cluster."""
+    release.run("docker", "down", "--yes")
+    create_node(release, "--no-install")
     state = json.loads((cluster_folder("docker") / "state.json").read_text())
     endpoint = state["machines"][NODE]["endpoint"]
     key = shutil.copy(endpoint["key_file"], ROOT / "server-key")
-    on_node("docker swarm leave --force")
     login = ("--ip", endpoint["address"], "--ssh-user", endpoint["user"], "--ssh-key", key)
     settings = ("--engine-label", "tier=db", "--tls-san", "db.example", "--keep-hostname")
     release.run("static", "machine", "create", "--driver", "static", *login, *settings, "db")
