@@ -60,7 +60,7 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
     lines = [
         f"\n  {node.name}: {clean(text)}"
         for node in _declared(cluster, survey)
-        for text in _conflicts(node)
+        for text in _conflicts(cluster, node)
     ]
     if lines:
         raise UsageError(
@@ -83,7 +83,7 @@ def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
                 case [str(name), old, new] if not name.startswith("tls") or not node.is_new:
                     details = clean(f"{name}: {_text(old)} -> {_text(new)}")
                     yield Change("configure", node.name, details, setting=name, old=old, new=new)
-        if _needs_restart(node):
+        if _needs_restart(cluster, node):
             yield Change("restart", node.name, "restart Docker", program="docker")
 
 
@@ -96,13 +96,17 @@ def _rows(node: NodeSurvey, key: str) -> list[Any]:
     return rows if isinstance(rows, list) else []
 
 
-def _needs_restart(node: NodeSurvey) -> bool:
-    return node.engine == "running" and bool(node.docker.get("files"))
+def _needs_restart(cluster: Cluster, node: NodeSurvey) -> bool:
+    # The role has compared its files before the node got its listen address.
+    endpoint, old = cluster.endpoints.get(node.name), node.network.get("listen")
+    new = endpoint.listen_address if endpoint else ""
+    is_rebound = bool(new and (old or node.is_new) and new != old)
+    return node.engine == "running" and (is_rebound or bool(node.docker.get("files")))
 
 
-def _conflicts(node: NodeSurvey) -> Iterator[str]:
+def _conflicts(cluster: Cluster, node: NodeSurvey) -> Iterator[str]:
     yield from map(str, _rows(node, "conflicts"))
-    if node.is_new and _needs_restart(node):
+    if node.is_new and _needs_restart(cluster, node):
         for container in node.containers:
             if container.is_temporary and container.is_running and not container.service:
                 yield (

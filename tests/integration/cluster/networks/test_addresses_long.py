@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
@@ -42,9 +42,9 @@ def cluster(tmp_path: Path) -> CommandLine:
     return command_line(tmp_path)
 
 
-def form(cluster: CommandLine, *arguments: str) -> str:
+def form(cluster: CommandLine, *arguments: str, sources: Sequence[str] = PACKAGES) -> str:
     """Run the three main commands, and return the output of `up`."""
-    result = cluster.run("up", *arguments, *PACKAGES)
+    result = cluster.run("up", *arguments, *sources)
     cluster.run("bootstrap")
     assert not any(cluster.verify().values())
     return result.stdout + result.stderr
@@ -93,9 +93,9 @@ def test_ipv6_is_refused_with_a_docker_that_has_no_overlay_for_it(
 def test_servers_with_ipv6_only_form_a_cluster(lab: NetworkLab, cluster: CommandLine) -> None:
     lab.on_each(lambda server: server.run(_NEWER_DOCKER_AND_MONITORING, timeout=900))
     destinations = lab.ipv6_only()
-    form(cluster, *destinations, "-e", "cluster_restrict_ports=true")
+    form(cluster, *destinations, "-e", "cluster_restrict_ports=true", sources=())
     assert swarm_addresses(lab) == [text.partition("@")[2].strip("[]") for text in destinations]
-    assert "nothing would change" in cluster.run("plan", *PACKAGES).stdout
+    assert "nothing would change" in cluster.run("plan").stdout
     cluster.run("monitoring", "install")
     eventually(lambda: not any(cluster.verify(expect=None).values()), "all targets are up")
 

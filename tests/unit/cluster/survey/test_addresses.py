@@ -12,7 +12,7 @@ import pytest
 from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import DeclaredNode
 from provision.cluster.request import ClusterRequest, apply
-from provision.cluster.survey import addresses, network
+from provision.cluster.survey import addresses, docker, network
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
@@ -136,6 +136,15 @@ def test_a_later_server_follows_the_cluster_which_stays_as_it_is(
     site = Site(tmp_path, replace(old, stored=stored, joined=stored[0]), new)
     assert [(s.cluster_address, s.listen_address) for s in site.assign()] == [stored, expected]
     assert not list(addresses.changes(site.cluster, site.stored))
+
+
+def test_the_plan_names_the_restart_that_a_listen_address_needs(tmp_path: Path) -> None:
+    old, new = pair("eth0=10.0.0.N/24")
+    old = replace(old, stored=("10.0.0.1", "10.0.0.1"), network={"listen": "10.0.0.1"})
+    site = Site(tmp_path, old, new)
+    site.assign()
+    changes = docker.changes(site.cluster, site.survey)
+    assert [(change.verb, change.node) for change in changes] == [("restart", "b")]
 
 
 def test_an_adopted_swarm_keeps_its_addresses(tmp_path: Path) -> None:
