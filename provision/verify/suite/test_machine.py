@@ -1,8 +1,9 @@
-"""Check each node's host name, systemd state, address, clock and free disk space."""
+"""Check each node's host name, systemd state, address, clock and free disk space, and the ports."""
 
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -10,7 +11,10 @@ import pytest
 from provision.access.swarm import renamed
 from provision.access.view import ClusterView
 from provision.terminal import clean
-from provision.verify.suite.support import fail_if, fail_with, node_of
+from provision.verify.checks import network
+from provision.verify.checks.base import Check
+from provision.verify.parallel import ParallelChecks
+from provision.verify.suite.support import expect_pass, fail_if, fail_with, node_of
 
 MAX_CLOCK_SKEW = 5.0
 """Allowed clock skew in seconds.
@@ -80,3 +84,11 @@ def test_has_free_disk(host: Any) -> None:
         hint = "run `docker system prune` on the node, or enlarge its disk"
         problem = f"has only {free_mib} MiB of free space on {mount}"
         fail_if(free_mib < MIN_FREE_MIB, host, problem, hint=hint)
+
+
+def cluster_checks(view: ClusterView) -> Sequence[Check]:
+    return (network.ports,)
+
+
+def test_cluster(check: Check, checks: ParallelChecks) -> None:
+    expect_pass(check, checks)

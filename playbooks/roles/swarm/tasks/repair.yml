@@ -15,12 +15,22 @@
   check_mode: false
   when: swarm_status.damaged
 
+# Certificates, tasks and the managers' log are in subfolders. A node that has never reached a manager has none.
+- name: Look for data of a swarm
+  ansible.builtin.command:
+    argv: [find, "{{ swarm_host.host_info.DockerRootDir }}/swarm/", -mindepth, "2", -print, -quit]
+  register: swarm_data
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when: swarm_status.state in ['error', 'pending']
+
 - name: Leave the swarm to join it again
   ansible.builtin.command: docker swarm leave --force
   changed_when: true
   when:
     - swarm_status.state in ['error', 'pending']
-    - swarm_status.name in swarm_member_names
+    - swarm_status.name in swarm_member_names or (swarm_data.rc == 0 and swarm_data.stdout == '')
 
 - name: Set damaged data aside
   when:

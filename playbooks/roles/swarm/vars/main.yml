@@ -6,7 +6,8 @@ swarm_info: "{{ (swarm_host.host_info | default({})).Swarm | default({}) }}"
 swarm_settled: "{{ swarm_wait_is_over or not (swarm_node_is_starting or swarm_is_electing or swarm_manager_is_starting) }}"
 swarm_wait_is_over: "{{ now().timestamp() | int > swarm_wait_started | int + swarm_wait | int }}"
 swarm_node_is_starting: "{{ swarm_info.LocalNodeState == 'pending' }}"
-swarm_is_electing: "{{ swarm_info.Error is search('leader|deadline') }}"
+swarm_is_electing: "{{ swarm_info.Error is search('leader|deadline') and not swarm_join_has_failed }}"
+swarm_join_has_failed: "{{ swarm_info.LocalNodeState == 'error' and not swarm_info.NodeID }}"
 
 # A restarted manager is listed as a manager before it takes part in decisions.
 swarm_manager_is_starting: >-
