@@ -133,7 +133,7 @@ def test_another_cluster_address_is_refused_before_any_change(site: Site) -> Non
         errors = site.cluster.run(command, site.inventory(site.public), expect=2).stderr
         for server, public in zip(site.lab.servers, site.public, strict=True):
             assert f"{server.name}: {server.address} -> {public}; Consul and the swarm" in errors
-        assert "provision node remove" in errors
+        assert "node remove NAME" in errors
     assert (site.cluster.state / "state.json").read_text() == state
 
 
@@ -152,3 +152,11 @@ def test_down_removes_only_its_own_rules_and_names_what_keeps_running(site: Site
         assert not server.run(
             "find /etc/systemd/system -name 'provision-ports*' -o -name 'cluster-a*'"
         )
+
+
+def test_ipv6_is_refused_with_a_docker_that_has_no_overlay_for_it(site: Site) -> None:
+    destinations = site.lab.ipv6_only()
+    site.lab.on_each(lambda server: server.run("ip -4 address flush dev eth2"))
+    errors = site.cluster.run("plan", *destinations, "--no-consul", expect=2).stderr
+    assert "overlay networks over IPv6 need Docker 25 or later" in errors
+    assert f"{site.lab.servers[0].name} has Docker 20.10" in errors

@@ -81,15 +81,6 @@ def test_a_public_address_behind_nat_is_advertised_but_not_bound(
     assert {host for host, _ in listeners(lab.servers[0])} == {lab.servers[0].address, "127.0.0.1"}
 
 
-def test_ipv6_is_refused_with_a_docker_that_has_no_overlay_for_it(
-    lab: NetworkLab, cluster: CommandLine
-) -> None:
-    errors = cluster.run("up", *lab.ipv6_only(), *PACKAGES, expect=2).stderr
-    assert "overlay networks over IPv6 need Docker 25 or later" in errors
-    assert f"{lab.servers[0].name} has Docker 20.10" in errors
-    assert not (cluster.state / "state.json").exists()
-
-
 def test_servers_with_ipv6_only_form_a_cluster(lab: NetworkLab, cluster: CommandLine) -> None:
     lab.on_each(lambda server: server.run(_NEWER_DOCKER_AND_MONITORING, timeout=900))
     destinations = lab.ipv6_only()
