@@ -15,7 +15,7 @@ from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import consent, open_cluster
 from provision.cli.output import steps, table
-from provision.cli.variables import extra_vars_option, parse_extra_vars
+from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cli.vault_passwords import password_from
 from provision.errors import DataError, Location, UsageError
 from provision.terminal import quantity
@@ -206,6 +206,8 @@ def reclaim_(
 
     settings(ctx).refuse_loss()
     project = settings(ctx).project
+    settings(ctx).passwords.is_adopting = True
+    variables = cluster_extra_vars(extra_vars)  # Logins to the servers use them, too.
     with open_output(ctx) as output:
         cluster = reclaim(
             settings(ctx).workspace,
@@ -216,7 +218,7 @@ def reclaim_(
             subscribers=[output],
             driver_options={**project.driver_options, **pairs(driver_options, "--driver-option")},
             project=project,
-            variables=parse_extra_vars(extra_vars),
+            variables=variables,
         )
     nodes = quantity(len(cluster.nodes), "node")
     click.echo(f"reclaimed cluster {cluster.name} with {nodes}, managed from here")

@@ -8,10 +8,10 @@ import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
+from provision import hostport
 from provision.machines.driver import Endpoint
 from provision.machines.ssh_login import LOGIN_SETTINGS, PINNED_ONLY, UserSsh, without
 from provision.transport.openssh import quoted
-from provision.transport.target import split_jump
 
 _HEADER = "# Written by provision. Do not edit: changes are overwritten.\n"
 
@@ -125,15 +125,13 @@ def _server_settings(name: str, endpoint: Endpoint) -> list[str]:
             lines.append(f"{keyword} {value if keyword == 'proxycommand' else quoted(value)}")
     if jumps:
         # With ProxyJump, ssh would look for the jump host in this file, and not in the user's.
-        user, host, port = split_jump(jumps.pop())
-        flags = {
-            "-F": "".join(ssh.values("-F")[-1:]),
-            "-J": ",".join(jumps),
-            "-l": user,
-            "-p": port,
-        }
-        words = [str(word) for pair in flags.items() if pair[1] for word in pair]
-        rest = shlex.join([*words, "--", host]).replace("%", "%%")
+        user, _, last = jumps.pop().removeprefix("ssh://").rpartition("@")
+        host, port = hostport.split(last)
+        config = "".join(ssh.values("-F")[-1:]).replace("%", "%%")
+        flags = {"-F": config, "-J": ",".join(jumps), "-l": user, "-p": port}
+        rest = shlex.join(
+            [*(word for pair in flags.items() if pair[1] for word in pair), "--", host]
+        )
         lines.append(f"ProxyCommand ssh -W '[%h]:%p' {rest}")
     return lines
 

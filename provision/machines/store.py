@@ -18,6 +18,7 @@ WORKSPACE/clusters/NAME/            0700
     reclaiming                      exists while ``cluster reclaim`` has not finished
     imported.json                   home of the cluster, if it is not this workspace
     links                           the ``.provision`` folders that have links to files here
+    tunnels/                        the SSH tunnels that are open in the background
     projects                        the folders of the projects to which the cluster belongs
     backups/format-N/               the files of an earlier format, from before their migration
 """

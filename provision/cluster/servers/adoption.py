@@ -24,20 +24,14 @@ def require_free(store: ClusterStore, machines: Sequence[DeclaredNode]) -> None:
     """
     servers = [machine for machine in machines if machine.driver == "static"]
     others = [name for name in ClusterStore.names(store.root) if name != store.name]
-    if servers and others:
-        endpoints = [_declared_endpoint(server) for server in servers]
-        _require_free(store, [endpoint for endpoint in endpoints if endpoint])
-
-
-def _require_free(store: ClusterStore, endpoints: Sequence[Endpoint]) -> None:
-    for name in ClusterStore.names(store.root) if endpoints else ():
-        if name == store.name:
-            continue
+    endpoints = map(_declared_endpoint, servers if others else ())
+    routes = {route(endpoint) for endpoint in endpoints if endpoint}
+    for name in others if routes else ():
         with suppress(DataError, NoSuchCluster):  # a damaged cluster must not block others
             other = Cluster.open(store.root, name)
             for machine in other.declaration.servers:
                 theirs = other.endpoints.get(machine.name) or _declared_endpoint(machine)
-                if theirs and any(_is_same_server(theirs, ours) for ours in endpoints):
+                if theirs and route(theirs) in routes:
                     raise UsageError(
                         f"{machine.name} belongs to cluster '{name}'",
                         hint=f"leave this server out, or release it first with `provision "
@@ -56,7 +50,8 @@ def _declared_endpoint(server: DeclaredNode) -> Endpoint | None:
 def _is_same_server(first: Endpoint, second: Endpoint) -> bool:
     """Compare two endpoints. The host key alone says nothing, because clones may share it."""
     has_same_key = bool(set(first.host_keys) & set(second.host_keys))
-    has_same_address = first.cluster_address == second.cluster_address
+    # A proxy on the server itself makes every connection arrive at the loopback address.
+    has_same_address = first.cluster_address == second.cluster_address not in ("127.0.0.1", "::1")
     return route(first) == route(second) or (has_same_key and has_same_address)
 
 
@@ -81,7 +76,6 @@ def find_new(
 
     failures = on_each_machine(new_names, find)
     new = {name: endpoints[name] for name in new_names if name in endpoints}
-    _require_free(cluster.store, list(new.values()))
     checked = {name: cluster.endpoints[name] for name in specs if name in cluster.endpoints}
     for name, endpoint in new.items():
         for other, theirs in checked.items():

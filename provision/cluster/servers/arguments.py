@@ -95,7 +95,7 @@ def _parse(text: str) -> list[_Server] | Destination:
     if _is_path(text):
         files = [str(path) for path in Path(text).parent.glob("*")]
         raise UsageError(
-            f"the inventory {text} does not exist",
+            f"'{text}' is neither a server nor an existing inventory: there is no such file",
             hint=did_you_mean(text, files)
             or (
                 "correct the path" + ("" if "/" in text else f", or write a server as ssh://{text}")

@@ -30,7 +30,10 @@ def portable(name: str, endpoint: Endpoint) -> Endpoint:
         return endpoint
     ssh = UserSsh.of(name, endpoint)
     config = tuple(word for file in ssh.values("-F") for word in ("-F", file))
-    jumps = _literal_jumps(name, endpoint, config, _MAX_JUMPS)
+    try:
+        jumps = _literal_jumps(name, endpoint, config, _MAX_JUMPS)
+    except UsageError:  # Only the exporter's ssh understands the jump hosts.
+        jumps = None
     return dataclasses.replace(
         endpoint,
         jump_hosts=tuple(jumps or ()),
@@ -108,12 +111,8 @@ def _literal_jumps(
     name: str, endpoint: Endpoint, config: tuple[str, ...], depth: int
 ) -> Sequence[str] | None:
     """Return the jump hosts as ``user@address:port``, or None if the way needs a ProxyCommand."""
-    if _has_command(endpoint):
+    if _has_command(endpoint) or depth == 0:
         return None
-    if depth == 0:
-        raise UsageError(
-            "the jump hosts form a loop", host=name, hint="correct your ProxyJump lines"
-        )
     jumps: list[str] = []
     for jump in filter(None, endpoint.proxy.split(",")):
         user, host, port = split_jump(jump)

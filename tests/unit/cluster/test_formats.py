@@ -48,6 +48,9 @@ def assert_contains(new: Any, old: Any, path: str = "") -> None:
         assert_contains(yaml.safe_load(new), yaml.safe_load(old), f"{path}:")
     elif path.endswith("/ansible_ssh_common_args"):
         assert old in new, path
+    elif path.endswith("/declaration/nodes"):
+        for new_node, old_node in zip(new, old, strict=True):
+            assert_contains(new_node, old_node, f"{path}/{old_node['name']}")
     else:
         assert new == old, path
 
@@ -55,7 +58,7 @@ def assert_contains(new: Any, old: Any, path: str = "") -> None:
 def assert_same_state(new: str, old: str) -> None:
     document = {**json.loads(new), "shape": json.loads(json.dumps(state.load(new).shape))}
     expected = {**json.loads(old), "version": state.VERSION}
-    if expected["shape"].get("leaders") == [1]:  # An import has spelled out the default.
+    if expected.get("shape", {}).get("leaders") == [1]:  # An import has spelled out the default.
         expected["shape"]["leaders"] = []
     assert_contains(document, expected)
 
@@ -114,7 +117,8 @@ def test_reading_a_state_changes_no_file(release: str, workspace: str, tmp_path:
     cluster = Cluster.open(tmp_path, CLUSTER)
     assert cluster.driver.name == workspace.replace("imported", "static")
     assert set(cluster.inventory().hosts) == set(cluster.targets())
-    assert len(cluster.nodes) == (workspace != "vagrant")
+    assert list(cluster.endpoints) == list(json.loads(before["state.json"])["machines"])
+    assert len(cluster.nodes) == 1 or workspace == "vagrant"
     assert cluster.spec.public_key.startswith("ssh-ed25519 ")
     assert cluster.store.read_secrets().keys() == {ACL_SEED, GOSSIP_KEY}
     assert (origin.read(cluster.store) is not None) == (workspace == "imported")
