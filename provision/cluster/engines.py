@@ -106,7 +106,7 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
                 swarm = engine.get("/info").get("Swarm") or {}
         except (Unreachable, TaskFailed) as error:
             reasons.append(f"{node.name}: {error.message}")
-            hints.append(error.hint)
+            hints += [error.hint] if node.swarm == "manager" else []
             continue
         if swarm.get("LocalNodeState") == "active" and swarm.get("ControlAvailable"):
             return node.name, engine
@@ -115,12 +115,14 @@ def manager_of(cluster: Cluster) -> tuple[str, Engine]:
             role = "a worker" if state == "active" else f"in state '{state}'"
             reasons.append(f"{node.name}: {role} {swarm.get('Error') or ''}".strip())
     cluster.require_machines()
-    # `bootstrap` cannot help if no Engine answers.
-    no_engine_hint = hints[0] if hints and len(hints) == len(cluster.nodes) else None
+    hint: str | None = (
+        "run `provision bootstrap swarm` to form the swarm, or `provision status` to see why"
+    )
+    if hints and len(hints) == sum(node.swarm == "manager" for node in cluster.nodes):
+        hint = hints[0]  # `bootstrap` cannot help if no manager's Engine answers.
     raise MachineError(
         f"no manager of cluster '{cluster.name}' answers: {'; '.join(reasons)}",
-        hint=no_engine_hint
-        or "run `provision bootstrap swarm` to form the swarm, or `provision status` to see why",
+        hint=hint,
     )
 
 

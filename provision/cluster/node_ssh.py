@@ -6,6 +6,7 @@ Servers are reached with the user's own SSH configuration, and created machines 
 from __future__ import annotations
 
 import os
+import re
 import secrets
 import shlex
 import shutil
@@ -217,9 +218,17 @@ def stream(
     if code == NO_CONNECTION:
         failure = login_error(cluster, node, error_text)
         message, hint = failure.message, failure.hint
-    elif root and become.own_error(error_text) and (refusal := become.refusal(error_text)):
+    elif root and (refusal := _root_refusal(error_text)):
         raise RootRefused(f"cannot become root: {refusal[0]}", host=node, hint=refusal[1])
     raise MachineError(message or f"exit code {code}", host=node, hint=hint)
+
+
+def _root_refusal(errors: str) -> tuple[str, str] | None:
+    if not become.own_error(errors):
+        return None
+    # After a wrong password, sudo also complains that it got none for the next attempt.
+    wrong_password = re.search(become.WRONG_PASSWORD, errors)
+    return become.refusal(wrong_password[0] if wrong_password else errors)
 
 
 def login_error(cluster: Cluster, node: str, errors: str) -> Unreachable:

@@ -241,7 +241,9 @@ def _start(
     """Start ssh, and wait until it has logged in."""
     settings = [word for option in _OPTIONS for word in ("-o", option)]
     path = str(tunnel.control_socket).replace("%", "%%")
-    login = node_ssh.command(cluster, node, "-o", f'ControlPath="{path}"', *settings, *options)
+    # In the background, ssh closes its standard error, but not the file of -E.
+    files = ("-o", f'ControlPath="{path}"', "-E", str(tunnel.log))
+    login = node_ssh.command(cluster, node, *files, *settings, *options)
     with tunnel.log.open("ab") as log:
         client = subprocess.Popen(
             [*_IGNORE_TERMINAL, *login, *command],

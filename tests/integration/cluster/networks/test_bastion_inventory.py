@@ -73,7 +73,7 @@ def test_a_docker_context_uses_the_tunnel(cluster: CommandLine, first: str) -> N
 
 def test_backups_are_complete(cluster: CommandLine, tmp_path: Path) -> None:
     assert "Index" in cluster.run("consul", "backup", str(tmp_path / "consul.snap")).stdout
-    cluster.run("swarm", "backup", "--yes", str(tmp_path / "swarm.tar.gz"))
+    cluster.run("swarm", "backup", str(tmp_path / "swarm.tar.gz"))
     names = subprocess.check_output(["tar", "-tf", tmp_path / "swarm.tar.gz"], text=True)
     assert "swarm" in names
     cluster.wait_until_healthy()
@@ -89,7 +89,7 @@ def test_a_stack_is_deployed(cluster: CommandLine, first: str) -> None:
 
 
 def test_the_sudo_password_opens_the_socket_if_forwarding_is_forbidden(
-    cluster: CommandLine, lab: NetworkLab, first: str, tmp_path: Path
+    cluster: CommandLine, lab: NetworkLab, first: str
 ) -> None:
     server, file = lab.servers[0], "/etc/ssh/sshd_config.d/00-forwarding.conf"
     cluster.run("env", "--close")
@@ -103,7 +103,7 @@ def test_the_sudo_password_opens_the_socket_if_forwarding_is_forbidden(
         server.run("echo 'ops ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ops")
         assert first in cluster.run("docker", "node", "ls").stdout
     finally:
-        server.run(f"rm {file}; systemctl restart ssh")
+        server.run(f"rm {file}; systemctl restart ssh; echo 'ops:{PASSWORD}' | chpasswd")
 
 
 def test_a_login_password_opens_the_tunnel(
