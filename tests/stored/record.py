@@ -140,8 +140,8 @@ def record_server(release: Release) -> None:
 def record_vagrant(release: Release) -> None:
     """Declare a machine for Vagrant's provider docker, which needs no hypervisor.
 
-    Debian's Vagrant 2.3 cannot create that provider's network. The state is then the one of an
-    interrupted `up`.
+    Debian's Vagrant 2.3 may fail to create that provider's network. The state is then the one of
+    an interrupted `up`.
     """
     driver = ("--driver", "vagrant", "--driver-option", "provider=docker")
     release.run("vagrant", "up", *driver, *SHAPE, "--no-install", check=False)

@@ -157,6 +157,8 @@ class NetworkLab:
             iifname "eth*" meta l4proto udp meta length > {mtu} drop;
         }}; }}"""
         self.on_each(lambda server: server.nft(rules))
+        # A veth passes several segments as one packet, which the rule would take for a large one.
+        self.on_each(lambda server: server.run("ip link set dev eth0 gso_max_segs 1"))
 
     def _hide_private_network(self) -> None:
         """Drop connections from this machine, which is the gateway of the private network."""
