@@ -57,10 +57,17 @@ def dropping_chains(
     A packet has to pass every base chain, so each of them needs a rule of its own.
     """
     rules: Dict[_Chain, List[Any]] = {}
+    admitting: Set[_Chain] = set()
     for rule in (entry["rule"] for entry in ruleset if "rule" in entry):
+        key = (rule["family"], rule["table"], rule["chain"])
         matches = [part["match"] for part in rule["expr"] if "match" in part]
-        if all(_can_match(match, ports, senders) for match in matches):
-            key = (rule["family"], rule["table"], rule["chain"])
+        if {"accept": None} in rule["expr"] and all(
+            _field(match) == "saddr" and _can_match(match, ports, [sender])
+            for match in matches
+            for sender in senders
+        ):
+            admitting.add(key)  # No later rule sees the nodes' packets.
+        elif key not in admitting and all(_can_match(match, ports, senders) for match in matches):
             rules.setdefault(key, []).extend(rule["expr"])
 
     def can_drop(chain: _Chain, visited: Set[_Chain]) -> bool:
@@ -78,7 +85,8 @@ def dropping_chains(
         # iptables and firewalld own these chains, and do not expect rules of others in them.
         is_managed = key[1] == "firewalld" or (key[0] != "inet" and key[1:] == ("filter", "INPUT"))
         is_inbound = chain.get("hook") in _HOOKS and key[0] in families and not is_managed
-        if is_inbound and (chain.get("policy") == "drop" or can_drop(key, set())):
+        drops_by_default = chain.get("policy") == "drop" and key not in admitting
+        if is_inbound and (drops_by_default or can_drop(key, set())):
             chains.append(key)
     return chains
 
@@ -98,9 +106,7 @@ def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence
 
     Conditions on anything else, such as sizes, flags and lists of banned addresses, count as false.
     """
-    left, right = match["left"], match["right"]
-    selector = next(iter(left.values()), None) if isinstance(left, dict) else None
-    field = (selector.get("field") or selector.get("key")) if isinstance(selector, dict) else None
+    field, right = _field(match), match["right"]
     if field in ("iif", "iifname", "l4proto", "nfproto", "protocol", "nexthdr"):
         return True
     values = right["set"] if isinstance(right, dict) and "set" in right else right
@@ -113,6 +119,13 @@ def _can_match(match: Mapping[str, Any], ports: Sequence[int], senders: Sequence
         any(_contains(value, item) for value in values) != is_negated
         for item in wanted.get(field, ())
     )
+
+
+def _field(match: Mapping[str, Any]) -> Any:
+    """Return what a condition tests, such as ``dport``; None for a combination of fields."""
+    left = match["left"]
+    selector = next(iter(left.values()), None) if isinstance(left, dict) else None
+    return (selector.get("field") or selector.get("key")) if isinstance(selector, dict) else None
 
 
 def _contains(value: Any, item: Any) -> bool:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
+from provision.access.ports import PORTS
 from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import declared_variables
@@ -50,9 +52,10 @@ def preflight(
         MachineError: a port that the cluster needs is blocked.
     """
     settings = variables[view.managers[0].name]
-    declared_port = _number(settings.get("swarm_data_path_port")) % 65536
+    view = replace(view, variables=variables.__getitem__)
     tried = {*parts, "docker", *(["monitoring"] if settings.get("monitoring") else [])}
-    ports = [port for port in ports_in_use(view, declared_port) if port.part in tried]
+    all_ports = ports_in_use(view) if "swarm" in parts else PORTS
+    ports = [port for port in all_ports if port.part in tried]
     if "swarm" in parts and _declares_encryption(settings.get("swarm_networks")):
         ports.append(ESP)
     measurement = measure(view, ports, mtu=DEFAULT_MTU, variables=variables)

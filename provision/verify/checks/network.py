@@ -110,7 +110,10 @@ def _recreation(network: Network, mtu: int) -> str:
     """Return how to give a network another MTU. Docker removes no network that is in use."""
     name = shlex.quote(network["Name"])
     if STACK_LABEL in (network.get("Labels") or {}):
-        return "for a stack, run `provision deploy rm STACK`, which keeps volumes, and deploy it"
+        return (
+            "for a stack, run `provision deploy rm STACK`, which keeps volumes, and deploy it "
+            "again without a larger MTU in its Compose file or in swarm_mtu"
+        )
     if network["Name"] == SERVICES:
         return (
             f"detach everything from {name}, run `provision docker network rm {name}`, then "

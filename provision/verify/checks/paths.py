@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import Any
 
-from provision.access.ports import SWARM, SWARM_GOSSIP, VXLAN, Port, cluster_ports
+from provision.access.ports import SWARM, SWARM_GOSSIP, Port, cluster_ports
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks.peers import peers
 
@@ -96,12 +96,8 @@ def is_overlay(port: Port) -> bool:
     return (port.part, port.protocol) == ("swarm", "udp") and port.number != SWARM_GOSSIP
 
 
-def ports_in_use(view: ClusterView, declared: int = 0) -> list[Port]:
-    """Return the cluster's ports. Only managers know that of the overlay networks.
-
-    Parameters:
-        declared: the port of the overlay networks if no manager tells it; 0 for the default.
-    """
+def ports_in_use(view: ClusterView) -> list[Port]:
+    """Return the cluster's ports. That of the overlay networks comes from a manager, if any."""
     numbers: list[int] = []
 
     def ask(manager: Node) -> Iterator[Finding]:
@@ -111,7 +107,11 @@ def ports_in_use(view: ClusterView, declared: int = 0) -> list[Port]:
         return iter(())
 
     view.for_each(view.managers[:3], ask)
-    return cluster_ports(data_path_port=max(numbers, default=declared) or VXLAN)
+    if view.managers and not numbers:
+        with suppress(TypeError, ValueError):
+            declared = view.variables(view.managers[0].name).get("swarm_data_path_port", 0)
+            numbers.append(int(declared) % 65536)
+    return cluster_ports(data_path_port=max(numbers, default=0))
 
 
 def measure(

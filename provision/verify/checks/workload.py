@@ -98,7 +98,10 @@ class Workload:
             "Networks": [{"Target": SERVICES}],
         }
         mode: dict[str, Any] = {"Global": {}}
-        if self.replicas is not None:
+        if self.replicas is None:
+            # Docker forwards the names of tasks that it does not know yet. Keep them on the node.
+            template["ContainerSpec"]["DNSConfig"] = {"Nameservers": ["127.0.0.1"]}
+        else:
             mode = {"Replicated": {"Replicas": self.replicas}}
             # Drills measure how fast the swarm is, so turn off the 5 s restart delay.
             template["RestartPolicy"] = {"Condition": "any", "Delay": 0}
@@ -265,8 +268,8 @@ def _remove(view: ClusterView, manager: Node, service: str) -> None:
         return
 
 
-_LARGE_BYTES = 32768
-"""Several full packets, even with jumbo frames."""
+_LARGE_BYTES = 16384
+"""Enough to fill a packet, even with jumbo frames."""
 
 SERVER_SCRIPT = (
     f"hostname > /tmp/index.html; busybox head -c {_LARGE_BYTES} /dev/zero > /tmp/large; "
@@ -277,7 +280,7 @@ SERVER_SCRIPT = (
 # answer does not fit into a DNS packet in a large cluster.
 _PEER_SCRIPT = f"""
 ask() {{
-  address=$(timeout 3 nslookup "$1" 127.0.0.11 |
+  address=$(nslookup -type=a -timeout=3 -retry=15 "$1" 127.0.0.11 |
     awk '/^Name:/ {{on=1}} on && /^Address/ {{print $NF; exit}}')
   [ -n "$address" ] || {{ echo unknown; return; }}
   name=$(timeout 3 wget -q -O - "http://$address:8080/") || {{ echo silent; return; }}

@@ -64,3 +64,15 @@ def test_dockers_own_iptables_rules_are_no_firewall() -> None:
     assert not iptables_can_drop(docker)
     assert iptables_can_drop(docker + "-A INPUT -j mine\n-A mine -p udp -j REJECT\n")
     assert iptables_can_drop("-P INPUT DROP\n")
+
+
+@pytest.mark.parametrize(("admitted", "count"), [(["10.0.0.1", "10.0.0.2"], 0), (["10.0.0.1"], 1)])
+def test_a_chain_that_admits_all_nodes_needs_no_rule(admitted: list[str], count: int) -> None:
+    place = {"family": "inet", "table": "mine"}
+    accept = [match("payload", "saddr", {"set": admitted}), {"accept": None}]
+    ruleset = [
+        {"chain": {**place, "name": "base", "hook": "input", "policy": "drop"}},
+        {"rule": {**place, "chain": "base", "expr": accept}},
+        {"rule": {**place, "chain": "base", "expr": [{"drop": None}]}},
+    ]
+    assert len(dropping_chains(ruleset, [4789], ["10.0.0.1", "10.0.0.2"])) == count

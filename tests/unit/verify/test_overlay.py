@@ -1,4 +1,4 @@
-"""The overlay check reports why a task does not start."""
+"""The overlay check reports why a task does not start or answer."""
 
 from __future__ import annotations
 
@@ -6,11 +6,24 @@ from typing import Any
 
 import pytest
 
-from provision.verify.checks import overlay
+from provision.verify.checks import overlay, paths
 from provision.verify.checks.base import ClusterView, Node
+from provision.verify.checks.workload import Workload
 from tests.unit.fake_nodes import FakeNodes, path_of
+from tests.unit.verify.fake_network import FakeNetwork
 
 NODES = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
+
+
+@pytest.fixture(autouse=True)
+def known_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Workload, "named", Workload)
+    monkeypatch.setattr(paths, "PAUSES", [0.0] * len(paths.PAUSES))
+
+
+def task(node: str, state: str = "running", error: str = "", **fields: str) -> dict[str, Any]:
+    status = {"State": state, "Err": error, "ContainerStatus": {"ContainerID": "c1"}}
+    return {"ID": "t", "NodeID": node, "Status": status, "CreatedAt": "1", **fields}
 
 
 def swarm(state: str) -> ClusterView:
@@ -29,13 +42,11 @@ def swarm(state: str) -> ClusterView:
             for name, state in nodes.items()
         ],
         "/tasks": [
-            {"NodeID": node, "CreatedAt": created, "Status": {"State": state, "Err": error}}
+            task(node, state, CreatedAt=created, error=error)
             for node, created, state, error in tasks
         ],
-        "n1/containers/json": [{"Id": "c1"}],
-        "n2/containers/json": [],
         "/containers/c1/exec": {"Id": "e1"},
-        "/exec/e1/start": "reached n1\r\n",
+        "/exec/e1/start": "probe.n1.t reached n1\r\n",
     }
     return ClusterView(NODES, FakeNodes(responses))
 
@@ -66,3 +77,42 @@ def test_the_service_runs_an_image_that_no_registry_can_replace(
     assert {(node, path_of(sent)) for node, sent in posts[:2]} == {("n1", tag), ("n2", tag)}
     service = posts[2][1].body
     assert service["TaskTemplate"]["ContainerSpec"]["Image"] == "127.0.0.1:0/provision/probe:1"
+
+
+def running_swarm(count: int, **outcomes: str) -> FakeNetwork:
+    """Return a swarm with a task on each node. ``outcomes`` replaces the answers of some."""
+    names = [f"n{number}" for number in range(1, count + 1)]
+    lines = [f"probe.{name}.t {outcomes.get(name, f'reached {name}')}" for name in names]
+    responses = {
+        "/info": {"Swarm": {"ControlAvailable": True}},
+        "/images": {},
+        "/services/": {},
+        "/networks": [{"Name": "services", "Driver": "overlay"}],
+        "/nodes": [{"ID": name, "Description": {"Hostname": name}} for name in names],
+        "/tasks": [task(name) for name in names],
+        "/containers/c1/exec": {"Id": "e1"},
+        "/exec/e1/start": "\r\n".join(lines),
+    }
+    return FakeNetwork(count, responses)
+
+
+def test_each_task_asks_three_peers_once_and_is_asked() -> None:
+    nodes = running_swarm(30)
+    assert overlay.overlay.findings(nodes.view) == []
+    asked = [sent.body["Cmd"][4:] for _, sent in nodes.requests if sent.url.endswith("/c1/exec")]
+    assert [len(names) for names in asked] == [3] * 30
+    assert len({name for names in asked for name in names}) == 30
+
+
+def test_a_blocked_port_ends_the_wait() -> None:
+    nodes = running_swarm(3, n2="silent")
+    nodes.is_blocked = lambda *link: link == ("n1", "n2", "4789/udp")
+    problem, _ = overlay.overlay.findings(nodes.view)
+    assert str(problem) == "n1 cannot reach n2 on UDP 4789"
+
+
+def test_a_lost_large_answer_names_the_mtu() -> None:
+    nodes = running_swarm(3, n2="small")
+    nodes.path_mtu = 1400
+    (finding,) = overlay.overlay.findings(nodes.view)
+    assert "whose MTU is too large: services (1500)" in str(finding)

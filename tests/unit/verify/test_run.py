@@ -78,9 +78,12 @@ def test_the_message_for_an_unreachable_node_is_the_reason(
 
 
 def test_every_check_of_an_unreachable_node_fails_with_the_reason(view: ClusterView) -> None:
-    results = verify("c", view, areas=("machine",)).results
+    results = verify("c", view, areas=("machine",), settle=0).results
     assert len(results) == sum(name.startswith("test_") for name in vars(test_machine))
-    assert {(result.node, result.outcome) for result in results} == {("n1", "failed")}
+    assert {(result.node, result.outcome) for result in results} == {
+        ("n1", "failed"),
+        ("", "failed"),
+    }
     assert all("connection refused" in result.message for result in results)
 
 

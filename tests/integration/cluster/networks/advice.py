@@ -20,7 +20,9 @@ def follow_error(error: str, servers: Sequence[LabServer]) -> None:
 
 def follow_findings(findings: str, servers: Sequence[LabServer]) -> None:
     """Run the commands in the findings of a check on the servers that they name."""
-    blocks = re.findall(r"(?m)^(.*) must open these ports in .*?; run `(.*)` there", findings)
+    blocks = re.findall(
+        r"(?m)^(?:FAIL)? *(.*) must open these ports in .*?; run `(.*)` there", findings
+    )
     assert blocks, findings
     for names, commands in blocks:
         for server in servers:

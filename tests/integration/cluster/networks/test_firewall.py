@@ -91,5 +91,5 @@ def test_the_overlay_check_names_a_blocked_port_and_the_pair(
     result = cli.run("verify", "-k", "overlay", expect=2)
     assert f"{first.name} cannot reach {second.name} on UDP 4789\n" in result.stdout
     assert "bootstrap" not in result.stdout + result.stderr
-    follow_findings(result.stdout.replace("FAIL  ", ""), site.servers)
+    follow_findings(result.stdout, site.servers)
     assert cli.verify("-k", "ports")["machine: ports"] == ""
