@@ -11,8 +11,9 @@ import pytest
 
 from provision.access.view import Answer, ClusterView, HttpRequest, HttpResponse, Node
 from provision.cluster.status import NodeStatus, ask_nodes
-from provision.verify.checks import consul, services, swarm, tls, versions
+from provision.verify.checks import consul, overlay, services, swarm, tls, versions
 from provision.verify.checks.base import Check
+from tests.unit.fake_nodes import FakeNodes
 from tests.unit.verify.test_checks import TOKENS, healthy
 
 CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS, *services.CHECKS, *tls.CHECKS, *versions.CHECKS)
@@ -93,3 +94,36 @@ def test_every_node_lists_the_members_with_all_pairs() -> None:
     cluster.api.overrides["n030", "/v1/agent/members"] = cluster.api.bodies["/v1/agent/members"][1:]
     (finding,) = consul.members.findings(cluster.view(all_pairs=True))
     assert str(finding).startswith("n001 is not alive in Consul according to n030")
+
+
+@pytest.mark.parametrize(
+    ("count", "all_pairs", "per_node"),
+    [(3, False, 2), (30, False, 3), (300, False, 3), (30, True, 29)],
+)
+def test_each_task_of_the_overlay_check_asks_a_few_peers(
+    count: int, all_pairs: bool, per_node: int
+) -> None:
+    class Swarm(FakeNodes):
+        def request(self, node: str, request: HttpRequest) -> HttpResponse:
+            answer = super().request(node, request)
+            if request.url.endswith("/exec"):
+                asked[node] = [word for word in request.body["Cmd"] if word.endswith(".task")]
+            elif request.url.endswith("/start"):
+                lines = (f"{task} reached {task.split('.')[1]}" for task in asked[node])
+                return HttpResponse(200, "\n".join(lines))
+            return answer
+
+    asked: dict[str, list[str]] = {}
+    nodes = CountedCluster(count).nodes
+    running = {"State": "running", "ContainerStatus": {"ContainerID": "c"}}
+    access = Swarm(
+        {
+            "/info": {"Swarm": {"ControlAvailable": True}},
+            "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}} for n in nodes],
+            "/tasks": [{"ID": "task", "NodeID": n.name, "Status": running} for n in nodes],
+            "/": {"Id": "exec"},
+        }
+    )
+    assert overlay.overlay.findings(ClusterView(nodes, access, all_pairs=all_pairs)) == []
+    assert [len(tasks) for tasks in asked.values()] == [per_node] * count
+    assert len(access.requests) <= 3 * count + 10
