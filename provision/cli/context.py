@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.cli.password_options import CommandPasswords, password_options
+from provision.cli.command_passwords import CommandPasswords
+from provision.cli.password_options import password_options
 from provision.errors import ProvisionError
 from provision.terminal import clean
 
@@ -178,6 +179,10 @@ def _set_cluster(ctx: click.Context, parameter: click.Parameter, value: str | No
         settings(ctx).named = value
 
 
+def _take_password(ctx: click.Context, option: str, value: Any) -> None:
+    settings(ctx).passwords.take(option, value)
+
+
 def _add_verbosity(ctx: click.Context, _: click.Parameter, value: int) -> None:
     settings(ctx).verbosity += value
 
@@ -197,7 +202,7 @@ def color() -> bool | None:
 
 def common_options(function: F) -> F:
     """Add --cluster, -v, --no-color and the options for passwords."""
-    function = password_options(lambda ctx: settings(ctx).passwords)(function)
+    function = password_options(_take_password)(function)
     for option in (
         click.option(
             "--no-color",

@@ -6,7 +6,6 @@ This module also provides the default for the -i option of other commands.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,12 +13,13 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import ansible_settings
+from provision.cli.cluster_inventory import add_users_inventories
 from provision.cli.context import Settings, common_options, settings
 from provision.cli.operation import open_cluster
 from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import vault_from, vault_options
 from provision.cluster.inventories import passwords
-from provision.errors import DataError, UsageError, did_you_mean
+from provision.errors import UsageError, did_you_mean
 from provision.terminal import clean
 
 if TYPE_CHECKING:
@@ -79,36 +79,6 @@ def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> 
     )
     add_users_inventories(inventory)
     return inventory
-
-
-def add_users_inventories(inventory: Inventory) -> None:
-    """Complete the inventory of a cluster with the inventories from which `up` has read it.
-
-    Raises:
-        ProvisionError: one of them is lost, is not valid, or cannot be decrypted.
-    """
-    from provision.machines import places
-
-    for path in (Path(os.path.realpath(source)) for source in inventory.sources):
-        if path.name == places.INVENTORY and path.with_name("state.json").is_file():
-            workspace, name = path.parents[2], path.parent.name
-            if places.cluster_folder(workspace, name) == path.parent:
-                _complete(inventory, workspace, name)
-
-
-def _complete(inventory: Inventory, workspace: Path, name: str) -> None:
-    from provision.cluster.cluster import Cluster
-    from provision.cluster.inventories import merged
-    from provision.cluster.inventory_file import renew_connections
-
-    try:
-        cluster = Cluster.open(workspace, name)
-    except DataError:  # Playbooks may be the way to look at a cluster with a damaged state.
-        return
-    given = passwords.current()
-    given.vault = given.vault or inventory.vault
-    renew_connections(inventory, cluster.endpoints, cluster.store.known_hosts)
-    merged.add_to(inventory, cluster.store, cluster.declaration)
 
 
 @click.command("inventory")

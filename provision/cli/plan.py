@@ -114,8 +114,10 @@ def command(
             click.echo(str(effect))
         for line in (*result.addresses, *(f"warning: {text}" for text in result.warnings)):
             click.echo(clean(str(line)))
-        if commands := _next_steps(result, options):
+        if not result.failures and (commands := _next_steps(result, options)):
             steps(commands)
+    for server, error in result.failures.items():
+        settings(ctx).warn(f"`up` would refuse {server}: {error.render()}")
     return 3 if exit_on_change and result.changes else 0
 
 
@@ -219,6 +221,7 @@ def _document(name: str, plan: Plan) -> dict[str, Any]:
             for server in plan.addresses
         },
         "warnings": list(plan.warnings),
+        "refused": {server: error.message for server, error in plan.failures.items()},
         "effects": [
             {
                 "effect": effect.verb,

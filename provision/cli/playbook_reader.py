@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from provision.cli.ansible_cfg import AnsibleSettings
-from provision.cli.inventory import add_users_inventories
+from provision.cli.cluster_inventory import add_users_inventories
 from provision.errors import DataError, PlaybookError
 from provision.inventory import Inventory, load_inventory
 from provision.inventory.variable_files import read_yaml

@@ -46,7 +46,8 @@ def of_cluster(store: ClusterStore, path: str) -> Inventory:
             if not Path(path).exists():
                 raise LostInventory(
                     f"the inventory {path} of cluster '{store.name}' does not exist",
-                    hint="put it back, or run `provision up INVENTORY` with its new path",
+                    hint="put it back, or run `provision up INVENTORY` with its new path; to drop "
+                    "its settings, run `provision up NAME=DESTINATION...` with all servers",
                 )
             inventories[path] = read(path)
         return inventories[path]

@@ -1,4 +1,4 @@
-"""A running cluster begins to follow an inventory only after the user has seen the plan."""
+"""Slower scenarios with inventories: a cluster that already runs, and more ways to become root."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.cluster.existing.servers import PACKAGES, command_line, existing_servers
+from tests.integration.cluster.existing.test_inventories import add_user
 from tests.ssh_home import ssh_home
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(2400)]
@@ -58,3 +59,35 @@ def test_a_running_cluster_asks_before_it_follows_an_inventory(tmp_path: Path) -
         lab.run("bootstrap")
         lab.run("plan", "--exit-on-change", *PACKAGES)
         assert "50m" in first.run("cat /etc/docker/daemon.json")
+
+
+def test_a_password_can_come_from_a_file_or_an_extra_variable_and_be_for_su(tmp_path: Path) -> None:
+    (tmp_path / "servers").mkdir()
+    (project := tmp_path / "project").mkdir()
+    with (
+        existing_servers(tmp_path / "servers", 1) as (server,),
+        ssh_home(tmp_path / "home") as home,
+    ):
+        home.configure(f'Host *\n  IdentityFile "{server.node.key_file}"')
+        add_user(server, "for-sudo")
+        server.run("cp -r /root/.ssh /home/ops/ && chown -R ops /home/ops")
+        server.run("echo root:for-su | chpasswd")
+        (project / "sudo.txt").write_text("for-sudo")
+        lab, destination = command_line(project), f"ops@{server.address}"
+
+        assert "--ask-become-pass" in lab.run("plan", destination, expect=None).stderr
+        lab.run("up", destination, "-e", "ansible_become_password=for-sudo", *PACKAGES)
+        lab.run("--become-password-file", "sudo.txt", "bootstrap")
+        lab.run("--become-password-file", "sudo.txt", "docker", "node", "ls")
+        assert "--ask-become-pass" in lab.run("down", "--yes", expect=2).stderr
+        assert server.run(IS_MANAGER) == "true\n"
+
+        server.run("rm /etc/sudoers.d/ops")
+        (project / "hosts.ini").write_text(
+            f"{server.name} ansible_host={server.address} ansible_user=ops "
+            "ansible_become_method=su ansible_become_password=for-su\n"
+        )
+        lab.run("up", "hosts.ini", *PACKAGES)
+        lab.wait_until_healthy()
+        lab.run("down", "--yes")
+        assert server.run(IS_MANAGER) == "false\n"

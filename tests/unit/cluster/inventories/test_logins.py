@@ -12,7 +12,7 @@ import pytest
 from provision.access.agent_nodes import AgentNodes, PasswordRefused
 from provision.access.view import UNREACHABLE
 from provision.cli.app import run
-from provision.cli.password_options import CommandPasswords
+from provision.cli.command_passwords import CommandPasswords
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.servers import read_servers
