@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from functools import wraps
+from typing import Any, TypeVar, cast
 
 import click
 
@@ -55,15 +56,27 @@ class _Option(click.Option):
 
 
 def password_options(take: Callable[[click.Context, str, Any], None]) -> Callable[[F], F]:
-    """Return a decorator that adds the options. ``take`` gets each name and value."""
+    """Return a decorator that adds the options.
+
+    Parameters:
+        take: gets the name and the value of each option when the command begins, so that a
+            mistake in the command line is reported before any prompt.
+    """
 
     def remember(ctx: click.Context, parameter: click.Parameter, value: Any) -> None:
-        if value and not ctx.resilient_parsing:
-            take(ctx, str(parameter.name), value)
+        if value:
+            ctx.meta.setdefault(__name__, {})[parameter.name] = value
 
     def add(function: F) -> F:
+        @wraps(function)
+        def command(*args: Any, **options: Any) -> Any:
+            if ctx := click.get_current_context(silent=True):
+                for option, value in ctx.meta.pop(__name__, {}).items():
+                    take(ctx, option, value)
+            return function(*args, **options)
+
         for name, (spellings, metavar, text) in reversed(_OPTIONS.items()):
-            function = click.option(
+            click.option(
                 *spellings,
                 name,
                 cls=_Option,
@@ -73,8 +86,8 @@ def password_options(take: Callable[[click.Context, str, Any], None]) -> Callabl
                 expose_value=False,
                 callback=remember,
                 help=text,
-            )(function)
-        return function
+            )(command)
+        return cast(F, command)
 
     return add
 

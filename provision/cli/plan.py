@@ -114,7 +114,7 @@ def command(
             click.echo(str(effect))
         for line in (*result.addresses, *(f"warning: {text}" for text in result.warnings)):
             click.echo(clean(str(line)))
-        if not result.failures and (commands := _next_steps(result, options)):
+        if commands := _next_steps(result, options):
             steps(commands)
     for server, error in result.failures.items():
         settings(ctx).warn(f"`up` would refuse {server}: {error.render()}")

@@ -138,10 +138,10 @@ def test_only_the_ansible_cfg_of_the_inventorys_project_runs_scripts(
 @pytest.mark.parametrize(
     "arguments",
     [
-        ["status", "-K"],
-        ["-K", "status"],
-        ["status", "--become-password-file", "sudo.txt"],
-        ["--become-pass-file", "sudo.txt", "status"],
+        ["down", "-K"],
+        ["-K", "down"],
+        ["down", "--become-password-file", "sudo.txt"],
+        ["--become-pass-file", "sudo.txt", "down"],
     ],
 )
 def test_the_options_reach_the_cluster_and_end_with_the_command(
@@ -153,8 +153,8 @@ def test_the_options_reach_the_cluster_and_end_with_the_command(
     seen = []
     monkeypatch.setattr("click.termui.hidden_prompt_func", lambda text: "typed")
     monkeypatch.setattr(
-        "provision.cli.status.command.callback",
-        lambda **options: seen.append(project.open().become("a").password),
+        "provision.cluster.down.down",
+        lambda *args, **options: seen.append(project.open().become("a").password) or [],
     )
     assert run(arguments) == 0
     assert seen == ["typed"]
