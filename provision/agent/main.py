@@ -24,6 +24,8 @@ from provision.agent.incoming import CHUNK, STREAMED_SIZE, IncomingContent
 from provision.agent.spec import ArgumentError
 from provision.agent.task import ModuleFailed, ModuleTask
 
+_F_SETPIPE_SZ = 1031
+"""Python names this constant only since 3.10."""
 FLUSH_DELAY = 0.005
 """Seconds that a frame may wait for the next one."""
 FLUSH_SIZE = 32768
@@ -200,6 +202,7 @@ class Agent:
         self, message: Dict[str, Any], blob: IncomingContent, read_exactly: Callable[[int], bytes]
     ) -> None:
         self._queue.put((message, blob))
+        _enlarge_pipe(self._stream.fileno())
         remaining = blob.size
         while remaining:
             chunk = read_exactly(min(remaining, CHUNK))
@@ -235,6 +238,15 @@ class Agent:
                 self._broken_chains.append(chain)
             text = "the module's result cannot be sent: {}".format(error)
             self.send({"id": number, "error": {"kind": "crash", "message": text}})
+
+
+def _enlarge_pipe(descriptor: int) -> None:
+    """Let sshd write a whole chunk at once, which saves a quarter of a node's CPU time."""
+    import fcntl
+
+    if sys.platform == "linux":
+        with contextlib.suppress(OSError):  # The channel is a socket, or a limit is reached.
+            fcntl.fcntl(descriptor, _F_SETPIPE_SZ, CHUNK)
 
 
 def failed(reply: Dict[str, Any]) -> bool:
