@@ -62,9 +62,14 @@ class ServerAddresses:
         )
 
 
+def _has_own_consul(node: NodeSurvey) -> bool:
+    """Return whether the role's Consul is a member. A removed server keeps its stopped one."""
+    return bool(node.owner.get("consul") and (not node.is_new or node.consul.get("running")))
+
+
 def is_joined(cluster: Cluster, node: NodeSurvey) -> bool:
     """Return whether a node is in a swarm, or has the data of the cluster's Consul."""
-    has_consul = node.owner.get("consul") or node.consul.get("origin") == "foreign"
+    has_consul = _has_own_consul(node) or node.consul.get("origin") == "foreign"
     return node.is_in_swarm or bool(node.owner.get("swarm") or (cluster.has_consul and has_consul))
 
 
@@ -74,7 +79,7 @@ def advertised(cluster: Cluster, node: NodeSurvey) -> dict[str, Ip]:
     if cluster.has_consul and node.consul.get("origin") == "foreign":
         members = node.consul.get("members")
         texts["Consul"] = members.get(node.consul.get("name")) if isinstance(members, dict) else ""
-    elif cluster.has_consul and node.owner.get("consul"):
+    elif cluster.has_consul and _has_own_consul(node):
         texts["Consul"] = node.network.get("consul")
     if node.is_in_swarm or node.owner.get("swarm"):
         texts["the swarm"] = node.network.get("swarm")

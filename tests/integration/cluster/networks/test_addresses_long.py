@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -91,25 +92,26 @@ def test_servers_with_ipv6_only_form_a_cluster(lab: NetworkLab, cluster: Command
     eventually(lambda: not any(cluster.verify(expect=None).values()), "all targets are up")
 
 
-def test_an_address_can_change_until_the_server_joins(
-    lab: NetworkLab, cluster: CommandLine
+def test_an_address_changes_before_the_server_joins_or_after_it_has_left(
+    tmp_path: Path, cluster: CommandLine
 ) -> None:
-    site = Site(lab, cluster, lab.with_public_interface())
-    manager, worker = lab.servers
-    cluster.run("up", *site.destinations, *PACKAGES)
-    inventory = site.inventory(site.public)
-    changes = json.loads(cluster.run("plan", inventory, *PACKAGES, "--json").stdout)["changes"]
-    moves = [(c["old"], c["new"]) for c in changes if c.get("setting") == "cluster_address"]
-    assert moves == [(manager.address, site.public[0]), (worker.address, site.public[1])]
-    form(cluster, inventory)
-    assert swarm_addresses(lab) == site.public
+    with network_lab(tmp_path / "lab", 3) as lab:
+        site = Site(lab, cluster, lab.with_public_interface())
+        private = [server.address for server in lab.servers]
+        cluster.run("up", *site.destinations, *PACKAGES)
+        inventory = site.inventory(site.public)
+        changes = json.loads(cluster.run("plan", inventory, *PACKAGES, "--json").stdout)["changes"]
+        moves = [(c["old"], c["new"]) for c in changes if c.get("setting") == "cluster_address"]
+        assert moves == list(zip(private, site.public, strict=True))
+        form(cluster, inventory, "--yes")
+        assert swarm_addresses(lab) == site.public
 
-    # The refusal of a later change names this way.
-    cluster.run("node", "remove", worker.name, "--yes")
-    for server in lab.servers:
-        server.run("sysctl -w net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth1.rp_filter=0")
-    form(cluster, site.inventory([site.public[0], worker.address]))
-    assert swarm_addresses(lab) == [site.public[0], worker.address]
+        # The refusal of a later change names this way. All three servers are managers.
+        cluster.wait_until_healthy()
+        cluster.run("node", "remove", lab.servers[2].name, "--yes", "--force")
+        addresses = [*site.public[:2], private[2]]
+        form(cluster, site.inventory(addresses), "--managers", "3", "--yes")
+        assert swarm_addresses(lab) == addresses
 
 
 def test_the_restriction_follows_nodes_and_outlasts_a_reboot(
@@ -131,7 +133,7 @@ def test_the_restriction_follows_nodes_and_outlasts_a_reboot(
     assert worker_reaches_manager()
 
     manager.run("nft delete table inet provision_ports")
-    assert "does not restrict" in cluster.run("verify", "-k", "restriction", expect=1).stdout
+    assert "does not restrict" in cluster.run("verify", "-k", "restriction", expect=2).stdout
     cluster.run("up", *PACKAGES)
     assert rules()
     manager.run("systemctl restart nftables")
@@ -169,7 +171,7 @@ def test_docker_and_consul_wait_for_an_address_that_comes_late(
 
 
 def test_an_adopted_swarm_and_a_reclaimed_cluster_keep_their_addresses(
-    lab: NetworkLab, cluster: CommandLine, tmp_path: Path
+    lab: NetworkLab, cluster: CommandLine
 ) -> None:
     site = Site(lab, cluster, lab.with_public_interface())
     lab.servers[0].run(f"docker swarm init --advertise-addr {site.public[0]}")
@@ -177,8 +179,7 @@ def test_an_adopted_swarm_and_a_reclaimed_cluster_keep_their_addresses(
     assert swarm_addresses(lab) == site.public
     before = listeners(lab.servers[0])
 
-    (tmp_path / "other").mkdir()
-    other = CommandLine(tmp_path / "other", cluster.cluster)
-    other.run("cluster", "reclaim", *lab.destinations, "--yes")
-    other.wait_until_healthy()
+    shutil.rmtree(cluster.state)
+    cluster.run("cluster", "reclaim", *lab.destinations, "--yes")
+    cluster.wait_until_healthy()
     assert listeners(lab.servers[0]) == before

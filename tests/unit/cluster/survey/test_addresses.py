@@ -212,6 +212,13 @@ def test_an_address_changes_only_until_the_server_joins(tmp_path: Path) -> None:
     assert "may have joined" in silent.refusal()
 
 
+def test_a_removed_server_comes_back_at_another_address(tmp_path: Path) -> None:
+    interfaces, leftover = "eth0=10.0.0.1/24 eth1=10.1.0.1/24", {"consul": "10.0.0.1"}
+    site = Site(tmp_path, Server(interfaces, declared="10.1.0.1", network=leftover))
+    site.survey = Survey({"a": replace(site.survey.nodes["a"], owner={"consul": True})})
+    assert site.assign()[0].cluster_address == "10.1.0.1"
+
+
 def test_an_address_can_return_to_the_one_that_is_advertised(tmp_path: Path) -> None:
     server = Server(
         "eth0=10.0.0.1/24 eth1=10.1.0.1/24", "", "10.0.0.1", ("10.1.0.1", ""), "10.0.0.1"
