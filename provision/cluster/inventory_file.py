@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import shlex
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address, ip_network
@@ -127,4 +128,8 @@ def _client_vars(name: str, endpoint: Endpoint, known_hosts: Path) -> dict[str, 
     # Playbooks read ansible_host, ansible_user and ansible_port, so these have the resolved values.
     resolved = ({} if user else {"user": endpoint.user}) | ({} if port else {"port": endpoint.port})
     variables |= {} if host == endpoint.address else {"ansible_ssh_host": host}
+    if endpoint.proxy:
+        # Ansible would share one connection among equal addresses behind different jump hosts.
+        digest = hashlib.sha256(f"{known_hosts} {name}".encode()).hexdigest()[:10]
+        variables["ansible_control_path"] = f"%(directory)s/{digest}-%%r"
     return variables | ({"provision_ssh_resolved": resolved} if resolved else {})

@@ -20,6 +20,7 @@ from provision.machines.driver import ClusterSpec, Endpoint, MachineSpec
 from provision.machines.ssh_greeting import fingerprint
 from provision.machines.static import StaticDriver
 from provision.transport import openssh
+from tests.compat import ansible_venv
 from tests.integration.cluster.existing.servers import (
     Server,
     command_line,
@@ -131,7 +132,7 @@ def test_each_command_refuses_a_key_that_contradicts_known_hosts(
         arguments = ["create", "--driver", "static", "--ip", "gate1", "db"]
     cluster = command_line(tmp_path)
     result = cluster.run(command, *arguments, expect=None)
-    assert result.returncode != 0
+    assert (result.returncode == 0) == (command == "plan")  # It only warns.
     assert "has another one for it" in " ".join(result.stderr.split())
     assert not (cluster.state / "servers.json").exists()
 
@@ -235,6 +236,20 @@ def test_servers_with_one_address_behind_two_jump_hosts_are_used_and_shared(
     assert f"admin={first}" in output
     assert f"admin={second}" in output
     assert states() == ["running", "running"]
+    ansible = [ansible_venv.program("ansible"), "-i", cluster.store.inventory, "all", "-m", "raw"]
+    settings = {
+        "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=1",
+        "LC_ALL": "C.UTF-8",
+    }
+    output = subprocess.run(
+        [*ansible, "-a", "echo {{ inventory_hostname }}=$(hostname)"],
+        env=os.environ | settings,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+    ).stdout
+    assert f"{first}={first}" in output
+    assert f"{second}={second}" in output
 
     passphrase = "a long passphrase"
     text = export(workspace, line.cluster, passphrase).text

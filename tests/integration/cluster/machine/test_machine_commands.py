@@ -345,11 +345,10 @@ def test_up_adopts_servers_by_their_ssh_names(cli: Cli, tmp_path: Path) -> None:
     result = cli.run(*up, "web", f"nobody@{address}", env=environment, expect=1)
     assert f"make `ssh nobody@{address}` work" in result.stderr
     cli.run(*up, "web", env=environment)
-    (node,) = json.loads(cli.run("--cluster", cluster, "status", "--json", expect=2).stdout)[
-        "nodes"
-    ]
+    status = cli.run("--cluster", cluster, "status", "--json", env=environment, expect=2)
+    (node,) = json.loads(status.stdout)["nodes"]
     assert (node["name"], node["address"]) == (cli.machine("ssh", cli.second, "hostname"), address)
-    cli.run("--cluster", cluster, "down", "--yes")
+    cli.run("--cluster", cluster, "down", "--yes", env=environment)
     assert cli.machine("status", cli.second) == "Running"
 
 
