@@ -102,12 +102,17 @@ def answers_plain_rpc(address: str, port: int) -> bool:
 
 
 def consul_addresses(name: str) -> List[str]:
-    """Return the IPv4 addresses of a name, from the DNS port of the node's own Consul agent.
+    """Return the addresses of a name, from the DNS port of the node's own Consul agent.
 
     This function sends the query itself over TCP (RFC 1035), because nodes may not have dig.
     """
+    return _consul_records(name, 1, socket.AF_INET) + _consul_records(name, 28, socket.AF_INET6)
+
+
+def _consul_records(name: str, wanted: int, family: int) -> List[str]:
+    """Return the addresses in the records of one type: 1 is A, and 28 is AAAA."""
     labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split(".")) + b"\0"
-    query = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + labels + struct.pack("!2H", 1, 1)
+    query = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + labels + struct.pack("!2H", wanted, 1)
     with socket.create_connection(("127.0.0.1", 8600), TIMEOUT) as sock:
         sock.sendall(struct.pack("!H", len(query)) + query)
         with sock.makefile("rb") as file:
@@ -120,8 +125,8 @@ def consul_addresses(name: str) -> List[str]:
         offset += 2 if data[offset] >= 192 else 1
         kind, _, _, size = struct.unpack("!2HIH", data[offset : offset + 10])
         offset += 10
-        if kind == 1:
-            addresses.append(socket.inet_ntoa(data[offset : offset + size]))
+        if kind == wanted:
+            addresses.append(socket.inet_ntop(family, data[offset : offset + size]))
         offset += size
     return addresses
 
