@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -237,17 +238,19 @@ def test_servers_with_one_address_behind_two_jump_hosts_are_used_and_shared(
     assert f"admin={second}" in output
     assert states() == ["running", "running"]
     ansible = [ansible_venv.program("ansible"), "-i", cluster.store.inventory, "all", "-m", "raw"]
-    settings = {
-        "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=1",
-        "LC_ALL": "C.UTF-8",
-    }
-    output = subprocess.run(
-        [*ansible, "-a", "echo {{ inventory_hostname }}=$(hostname)"],
-        env=os.environ | settings,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-    ).stdout
+    with tempfile.TemporaryDirectory() as sockets:  # The path of a socket must be short.
+        settings = {
+            "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=1",
+            "ANSIBLE_SSH_CONTROL_PATH_DIR": sockets,
+            "LC_ALL": "C.UTF-8",
+        }
+        output = subprocess.run(
+            [*ansible, "-a", "echo {{ inventory_hostname }}=$(hostname)"],
+            env=os.environ | settings,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        ).stdout
     assert f"{first}={first}" in output
     assert f"{second}={second}" in output
 
