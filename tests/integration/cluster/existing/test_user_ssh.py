@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -68,6 +69,8 @@ def home(servers: list[Server], tmp_path: Path) -> Iterator[SshHome]:
         for server in servers:
             home.trust(server.address, server.node.endpoint.host_keys[0])
         yield home
+    # `provision ls` in a later test would find this workspace, and look up its aliases.
+    shutil.rmtree(tmp_path / ".provision", ignore_errors=True)
 
 
 def configuration(servers: list[Server]) -> str:
