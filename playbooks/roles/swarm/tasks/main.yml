@@ -81,6 +81,22 @@
       throttle: 1
       when: swarm_status.node | length > 0
 
+    # A manager lists a removed network until its last container has left it. Only such an entry has Containers.
+    - name: Wait until removed networks are gone
+      community.docker.docker_host_info:
+        networks: true
+        networks_filters: {scope: swarm}
+        verbose_output: true
+      register: swarm_listed
+      until: >-
+        swarm_listed.networks | default([]) | selectattr('Name', 'in', swarm_networks | map(attribute='name') | list)
+        | map(attribute='Containers', default=false) | select('mapping') | list | length == 0
+      retries: 20
+      delay: 1
+      ignore_errors: true
+      run_once: true
+      delegate_to: "{{ swarm_manager }}"
+
     - name: List the swarm's networks
       community.docker.docker_host_info:
         networks: true

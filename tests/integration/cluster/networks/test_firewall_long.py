@@ -119,6 +119,7 @@ def test_bootstrap_recovers_from_a_failed_first_join(site: NetworkLab, cli: Comm
 
 @pytest.mark.scenario
 def test_both_fixes_for_an_existing_network_work(site: NetworkLab, cli: CommandLine) -> None:
+    cli.run("bootstrap")
     site.narrow_path(1400)
     checks = cli.verify("-k", "mtu or overlay", expect=2)
     for name in ("swarm: mtu", "swarm: overlay"):
