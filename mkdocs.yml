@@ -12,6 +12,10 @@ nav:
       - Clusters: clusters.md
       - Machines: machines.md
       - Existing servers: servers.md
+      - SSH: ssh.md
+      - Inventories: inventories.md
+      - Addresses and ports: networks.md
+      - Firewalls and MTU: network-checks.md
       - Node images, mirrors and proxies: node-images.md
       - Verification: verify.md
       - Single machines: machine-commands.md
