@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure how up, bootstrap, verify and status grow from a small cluster to a large one.
 
-    benchmarks/nodes.py [--nodes SMALL LARGE] [--rounds N] [--image IMAGE]
+    benchmarks/nodes.py [--nodes SMALL LARGE] [--rounds N] [--image IMAGE] [--memory MIB]
 
 The two sizes take turns, each on its own container nodes. A first small cluster, which bakes the
 node image, is not measured. No command should grow faster than the number of nodes.
@@ -51,9 +51,18 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, nargs=2, default=(3, 30), metavar=("SMALL", "LARGE"))
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--image", default="bookworm", help="Debian's codename, or a node image")
+    parser.add_argument("--memory", default="768", help="MiB per node; all nodes have to fit")
     options = parser.parse_args()
     small, large = options.nodes
-    up_options = ("--driver", "docker", "--image", options.image, *SOURCES)
+    up_options = (
+        "--driver",
+        "docker",
+        "--image",
+        options.image,
+        "--memory",
+        options.memory,
+        *SOURCES,
+    )
 
     print("warm-up", file=sys.stderr)
     measure_cluster(small, up_options)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from provision.errors import MachineError, UsageError
+from provision.grouping import FEW
 from provision.machines import capabilities, host_limits
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.driver import MachineSpec
@@ -110,7 +112,11 @@ def check_shape(info: Mapping[str, Any], specs: Sequence[MachineSpec]) -> None:
             )
     total = sum(spec.memory for spec in specs)
     if total > host_memory:
-        sizes = " + ".join(str(spec.memory) for spec in specs)
+        counts = Counter(spec.memory for spec in specs)
+        sizes = " + ".join(
+            f"{count} x {size}" if count > FEW else " + ".join([str(size)] * count)
+            for size, count in counts.items()
+        )
         raise UsageError(
             f"{len(specs)} machines need {total} MiB of memory ({sizes}); "
             f"this host has {host_memory} MiB",
