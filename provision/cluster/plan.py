@@ -228,7 +228,7 @@ def propose(
     changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
     for section in SECTIONS.values() if install else [owner]:
         changes += section.changes(preview, survey)
-    changes += addresses.changes(preview, cluster.endpoints)
+    changes += addresses.changes(preview, survey, cluster.endpoints)
     if install:
         changes += port_restriction.changes(preview, survey)
         selected = [server for server in server_addresses if server.reason]

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, replace
 from ipaddress import collapse_addresses, ip_network
 from typing import Any
 
@@ -173,19 +174,15 @@ def apply(
     """Bring the rules of all nodes that answer in line with the settings and the declared nodes.
 
     Parameters:
-        survey: a recent survey. Only the nodes that it lacks are asked.
+        survey: a recent survey. If it shows that there is nothing to do, no node is asked.
 
     Raises:
         UsageError: a setting is not valid.
         MachineError: a node cannot load or remove its rules.
     """
-    current = survey or Survey()
     if survey is not None and not _present(survey) and not is_on(cluster, survey):
         return
-    missing = cluster.endpoints.keys() - {*current.nodes, *current.silent}
-    endpoints = {name: cluster.endpoints[name] for name in missing}
-    others = look(cluster, sessions, parts=["network"], endpoints=endpoints)
-    current = Survey({**current.nodes, **others.nodes}, {**current.silent, **others.silent})
+    current = _look_again(cluster, sessions, survey or Survey())
     outdated, view = _outdated(cluster, current), cluster.view(sessions)
 
     def update(node: Node) -> Iterator[Finding]:
@@ -234,6 +231,17 @@ def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> 
         apply(cluster, sessions, progress, survey)
     except ProvisionError as error:
         progress("", f"warning: {error.message}; run `provision up` to update the port rules")
+
+
+def _look_again(cluster: Cluster, sessions: Sessions, earlier: Survey) -> Survey:
+    """Ask the nodes about the final addresses, and keep what only a full survey knows."""
+    skip = {name: why for name, why in earlier.silent.items() if name not in earlier.nodes}
+    current = look(cluster, sessions, parts=["network"], skip=skip)
+    nodes = dict(current.nodes)
+    for name in nodes.keys() & earlier.nodes.keys():
+        port = {"data_path_port": earlier.nodes[name].network.get("data_path_port")}
+        nodes[name] = replace(earlier.nodes[name], network={**nodes[name].network, **port})
+    return replace(current, nodes=nodes)
 
 
 def _present(survey: Survey) -> dict[str, Rules]:
@@ -298,10 +306,12 @@ def _senders(cluster: Cluster, survey: Survey, node: Node, present: Sequence[Rul
     texts += [variables.get("swarm_advertise_address"), variables.get("swarm_data_path_address")]
     ips = [ip for ip in map(parse_ip, texts) if ip]
     ips += [address.ip for address in own if address.interface in texts]
-    # The kernel sends from the first address of a subnet, which may not be the cluster address.
-    subnets = [address.subnet for address in own if address.ip in ips]
-    ips += [next(a.ip for a in own if a.subnet == subnet) for subnet in subnets]
-    return _networks(ips)
+    # The kernel may send from another address than the one that the node advertises.
+    sources, networks = answer.network.get("sources"), _networks(ips)
+    for peer in cluster.nodes if isinstance(sources, dict) else ():
+        with suppress(ValueError, KeyError):
+            networks += _networks([answer.network["sources"][str(parse_ip(peer.address))]])
+    return sorted(set(networks))
 
 
 def _ports(cluster: Cluster, name: str, vxlan: int) -> dict[str, list[int]]:

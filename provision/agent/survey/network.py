@@ -8,7 +8,8 @@ import re
 import shutil
 import socket
 import subprocess
-from typing import Any, Dict, List, Mapping, Set
+from contextlib import suppress
+from typing import Any, Dict, Iterable, List, Mapping, Set
 
 from provision.agent.facts import network, sources
 from provision.agent.survey.owner import CONSUL_CONFIG
@@ -26,10 +27,12 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
     """Return this part of the survey.
 
     Parameters:
+        request: ``peers`` has the cluster addresses of the other nodes.
         info: the Engine's ``/info``; empty if it is not known.
 
     Returns:
-        ``addresses`` has the global addresses of all interfaces. ``swarm``, ``data_path`` and
+        ``addresses`` has the global addresses of all interfaces, and ``sources`` the one for each
+        peer. ``swarm``, ``data_path`` and
         ``consul`` are the addresses that these advertise, and ``listen`` is the one to which
         provision has bound them. ``restriction`` is the first line of ``RULES``, or None, and
         ``is_restricted`` tells whether the kernel has these rules.
@@ -42,6 +45,7 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
     has_ipv6 = any(":" in row["address"] for row in addresses)
     return {
         "addresses": addresses,
+        "sources": _sources(request.get("peers", ())),
         "swarm": swarm.get("NodeAddr") or state.get("AdvertiseAddr") or state.get("LocalAddr", ""),
         "data_path": state.get("DataPathAddr", ""),
         "data_path_port": (swarm.get("Cluster") or {}).get("DataPathPort", 0),
@@ -79,6 +83,21 @@ def _addresses() -> List[Dict[str, Any]]:
                 }
             )
     return rows
+
+
+def _sources(peers: Iterable[str]) -> Dict[str, str]:
+    """Return the address from which the kernel sends to each peer. This sends nothing.
+
+    A temporary address is replaced by its subnet, which also contains the next one.
+    """
+    unstable, found = _unstable_addresses(), {}
+    for peer in peers:
+        family = socket.AF_INET6 if ":" in peer else socket.AF_INET
+        with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((peer, 9))
+            source = probe.getsockname()[0]
+            found[peer] = source + "/64" if source in unstable else source
+    return found
 
 
 def _unstable_addresses() -> Set[str]:

@@ -135,6 +135,8 @@ def assign(
                 listen = str(local.ip) if is_bound else ""
             elif install:
                 listen = _behind_nat(cluster, survey.nodes[name], address)
+        elif old and not listen and install and _needs_nat(cluster, old, own.get(name, ())):
+            listen = _behind_nat(cluster, survey.nodes[name], address)
         if own.get(name) and server.options.get("listen-address"):
             listen = _declared_listen_address(server, own[name], address)
         endpoint = cluster.endpoints[name]
@@ -147,13 +149,19 @@ def assign(
     return result
 
 
-def changes(cluster: Cluster, stored: Mapping[str, Endpoint]) -> Iterator[Change]:
+def changes(cluster: Cluster, survey: Survey, stored: Mapping[str, Endpoint]) -> Iterator[Change]:
     """Yield a change for each stored server to which ``assign`` has given another address."""
     for name, endpoint in cluster.endpoints.items():
         new = endpoint.cluster_address
         if name in stored and (old := stored[name].cluster_address) != new:
             details = f"cluster_address: {old} -> {new}"
             yield Change("configure", name, details, setting="cluster_address", old=old, new=new)
+        elif name in stored and stored[name].listen_address != endpoint.listen_address:
+            yield Change(
+                "configure", name, f"listen on {endpoint.listen_address or 'all addresses'}"
+            )
+            if name in survey.nodes and survey.nodes[name].engine == "running":
+                yield Change("restart", name, "restart Docker", program="docker")
 
 
 def as_running(cluster: Cluster, node: NodeSurvey) -> Endpoint:
@@ -236,6 +244,16 @@ def _refuse_changes(
             "`provision up` with the new address and `provision bootstrap`; move one server at a "
             "time, with routes between both networks",
         )
+
+
+def _needs_nat(cluster: Cluster, endpoint: Endpoint, own: Sequence[Address]) -> bool:
+    """Return whether a member has an address behind NAT, to which Consul cannot bind."""
+    ip = parse_ip(endpoint.cluster_address)
+    if not cluster.has_consul or ip is None or find(own, ip):
+        return False
+    local = main_address(own, ip.version)
+    is_forwarded = endpoint.cluster_address == endpoint.address or not private_range(ip)
+    return is_forwarded and not ip.is_loopback and bool(local and local.ip.version == ip.version)
 
 
 def _behind_nat(cluster: Cluster, node: NodeSurvey, address: str) -> str:

@@ -33,7 +33,8 @@ _BRIDGE_POOL = tuple(ip_network(f"172.{number}.0.0/16") for number in range(17, 
 
 def request(cluster: Cluster, node: str) -> dict[str, Any]:
     """Return the settings that a node needs to read this part of the survey."""
-    return {}
+    ips = (parse_ip(end.cluster_address) for name, end in cluster.endpoints.items() if name != node)
+    return {"peers": [str(ip) for ip in ips if ip]}
 
 
 def refuse(cluster: Cluster, survey: Survey) -> None:
@@ -84,16 +85,8 @@ def warnings(
         )
     for server in servers:
         swarm = advertised(cluster, survey.nodes[server.node]).get("the swarm")
-        if (
-            swarm
-            and swarm != parse_ip(server.cluster_address)
-            and not declared_variables(cluster, server.node).get("swarm_advertise_address")
-        ):
-            yield (
-                f"the swarm keeps the address {swarm} for {server.node}; to confirm it, write "
-                f"`swarm_advertise_address: {swarm}` to "
-                f"{cluster.store.directory / 'host_vars' / server.node}.yml"
-            )
+        if swarm and swarm != parse_ip(server.cluster_address):
+            yield f"the swarm keeps the address {swarm} for {server.node}, not its cluster address"
 
 
 def data_path_port(cluster: Cluster, survey: Survey, default: int = 0) -> int:

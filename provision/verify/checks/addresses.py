@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.survey.network import RULES, TABLE
+from provision.agent.survey.owner import MARK
 from provision.verify.checks.base import Check, check
 
 _RULES_SCRIPT = (
@@ -21,16 +23,25 @@ def advertised(view: ClusterView) -> Iterator[Finding]:
         address = str(swarm.get("NodeAddr") or "")
         if swarm.get("LocalNodeState") != "active" or address in ("", node.address):
             return
-        if not view.variables(node.name).get("swarm_advertise_address"):
+        is_intended = view.variables(node.name).get("swarm_advertise_address")
+        if not is_intended and _is_own_swarm(view, node):
             yield Finding(
                 node.name,
                 f"has the swarm address {address} instead of {node.address}",
                 "a node keeps the address with which it joined",
-                f"set its cluster_address to {address} and run `provision up`; if the difference "
-                f"is intended, set `swarm_advertise_address: {address}` in its host_vars",
+                f"set `swarm_advertise_address: {address}` in its host_vars to keep this, or let "
+                f"it join again with `provision node remove {node.name}`, `up` and `bootstrap`",
             )
 
     yield from view.for_each(view.nodes, check_node)
+
+
+def _is_own_swarm(view: ClusterView, node: Node) -> bool:
+    """Return whether the cluster has formed the swarm. An adopted one keeps its addresses."""
+    try:
+        return bool(json.loads(view.run(node, "cat", MARK).stdout)["parts"]["swarm"] == "own")
+    except (ValueError, LookupError, TypeError):
+        return False
 
 
 @check("swarm.restriction", "nodes that restrict the cluster's ports have loaded their rules")

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.agent.survey import network
 from provision.cluster import port_restriction
 from provision.cluster.port_restriction import Rules
 from provision.cluster.project_file import read_project_file
@@ -18,8 +19,8 @@ RULES = Rules({"a": ["10.0.0.1/32"]}, ["10.8.0.0/24"], PORTS, 4789)
 
 
 def member(rules: Rules = RULES, *, is_loaded: bool = True) -> Server:
-    network = {"restriction": rules.text().splitlines()[0][2:], "is_restricted": is_loaded}
-    return Server("eth0=10.0.0.1/24 eth1=198.18.0.1/24", stored=("10.0.0.1", ""), network=network)
+    answer = {"restriction": rules.text().splitlines()[0][2:], "is_restricted": is_loaded}
+    return Server("eth0=10.0.0.1/24 eth1=198.18.0.1/24", stored=("10.0.0.1", ""), network=answer)
 
 
 def changes(site: Site, **variables: object) -> list[tuple[str, str]]:
@@ -38,6 +39,19 @@ def test_the_restriction_stays_until_it_is_turned_off(tmp_path: Path) -> None:
 def test_a_new_server_changes_the_rules_of_all_nodes(tmp_path: Path) -> None:
     site = Site(tmp_path, member(), Server("eth0=10.0.0.2/24"))
     assert changes(site) == [("a", "update"), ("b", "restrict")]
+
+
+def test_a_node_is_admitted_at_the_address_from_which_it_really_sends(tmp_path: Path) -> None:
+    nodes = {"a": ["10.0.0.1/32"], "b": ["10.0.0.2/32", "10.5.0.2/32"]}
+    first = member(replace(RULES, nodes=nodes))
+    sources = {"10.0.0.1": "10.5.0.2", "198.18.0.1": "198.18.0.2"}  # The second is no peer.
+    second = Server("eth0=10.0.0.2/32", stored=("10.0.0.2", ""))
+    second.network = {**first.network, "sources": sources}
+    assert changes(Site(tmp_path, first, second)) == []
+
+
+def test_the_survey_finds_the_source_address_for_a_peer() -> None:
+    assert network.read({"peers": ["127.0.0.2"]}, {})["sources"] == {"127.0.0.2": "127.0.0.1"}
 
 
 def test_rules_that_were_flushed_are_loaded_again(tmp_path: Path) -> None:

@@ -135,7 +135,7 @@ def test_a_later_server_follows_the_cluster_which_stays_as_it_is(
     old, new = pair("eth0=198.18.0.N/24 eth1=10.0.0.N/24")
     site = Site(tmp_path, replace(old, stored=stored, joined=stored[0]), new)
     assert [(s.cluster_address, s.listen_address) for s in site.assign()] == [stored, expected]
-    assert not list(addresses.changes(site.cluster, site.stored))
+    assert not list(addresses.changes(site.cluster, site.survey, site.stored))
 
 
 def test_the_plan_names_the_restart_that_a_listen_address_needs(tmp_path: Path) -> None:
@@ -160,7 +160,7 @@ def test_an_adopted_consul_decides_if_the_swarm_has_another_address(tmp_path: Pa
     chosen = site.assign()
     assert chosen[0].cluster_address == "10.1.0.1"
     (warning,) = network.warnings(site.cluster, survey, chosen, is_restricted=True)
-    assert "swarm_advertise_address: 10.0.0.1" in warning
+    assert "keeps the address 10.0.0.1" in warning
 
 
 def test_a_public_address_behind_nat_is_not_bound(tmp_path: Path) -> None:
@@ -180,10 +180,24 @@ def test_a_declared_listen_address_must_receive_the_clusters_traffic(tmp_path: P
     assert "does not arrive at 10.1.0.1" in site("10.0.0.1").refusal()
 
 
+@pytest.mark.parametrize(("has_consul", "listen"), [(True, "10.0.0.1"), (False, "")])
+def test_an_older_swarm_behind_nat_gets_an_address_that_consul_can_bind(
+    tmp_path: Path, has_consul: bool, listen: str
+) -> None:
+    site = Site(
+        tmp_path, Server("eth0=10.0.0.1/24", stored=("198.18.0.1", ""), joined="198.18.0.1")
+    )
+    site.cluster.declaration = replace(site.cluster.declaration, has_consul=has_consul)
+    (server,) = site.assign()
+    assert (server.cluster_address, server.listen_address) == ("198.18.0.1", listen)
+    verbs = [change.verb for change in addresses.changes(site.cluster, site.survey, site.stored)]
+    assert verbs == (["configure", "restart"] if listen else [])
+
+
 def test_a_stored_address_that_could_never_work_is_replaced(tmp_path: Path) -> None:
     site = Site(tmp_path, Server("eth0=10.0.0.1/24", stored=("198.18.0.1", "")))
     site.assign()
-    (change,) = addresses.changes(site.cluster, site.stored)
+    (change,) = addresses.changes(site.cluster, site.survey, site.stored)
     assert (change.old, change.new) == ("198.18.0.1", "10.0.0.1")
 
 
