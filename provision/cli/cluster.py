@@ -203,6 +203,7 @@ def reclaim_(
     from provision.cli.shape_options import pairs
     from provision.cluster.servers import read_servers
     from provision.cluster.sharing.reclaim import reclaim
+    from provision.machines.store import ClusterStore
 
     settings(ctx).refuse_loss()
     project = settings(ctx).project
@@ -212,7 +213,10 @@ def reclaim_(
         cluster = reclaim(
             settings(ctx).workspace,
             settings(ctx).cluster,
-            read_servers(servers or project.servers),
+            read_servers(
+                servers or project.servers,
+                ClusterStore(settings(ctx).workspace, settings(ctx).cluster),
+            ),
             consent=consent(yes=yes),
             progress=output.progress,
             subscribers=[output],

@@ -62,6 +62,8 @@ def up_arguments(
     ctx: click.Context, options: Mapping[str, Any]
 ) -> tuple[ClusterRequest, dict[str, Any]]:
     """Return the request and the keyword arguments that the functions ``up`` and ``plan`` share."""
+    from provision.machines.store import ClusterStore
+
     project, shape = settings(ctx).project, dict(options)
     if shape["servers"]:  # They replace those of provision.yaml.
         project = dataclasses.replace(project, servers=())
@@ -74,7 +76,8 @@ def up_arguments(
         "variables": cluster_extra_vars(shape.pop("extra_vars")),
         "project": project,
     }
-    return request_from(shape, project), arguments
+    store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
+    return request_from(shape, project, store), arguments
 
 
 @click.command("plan")

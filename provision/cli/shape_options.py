@@ -14,6 +14,7 @@ from provision.errors import UsageError
 if TYPE_CHECKING:
     from provision.cluster.project_file import ProjectFile
     from provision.cluster.request import ClusterRequest
+    from provision.machines.store import ClusterStore
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -125,7 +126,9 @@ def up_command(options: Mapping[str, Any]) -> str:
     return shlex.join(command)
 
 
-def request_from(options: Mapping[str, Any], project: ProjectFile) -> ClusterRequest:
+def request_from(
+    options: Mapping[str, Any], project: ProjectFile, store: ClusterStore | None = None
+) -> ClusterRequest:
     """Return the request that the options make. Missing values come from provision.yaml."""
     from provision.cluster.request import ClusterRequest
     from provision.cluster.servers import read_servers
@@ -133,7 +136,7 @@ def request_from(options: Mapping[str, Any], project: ProjectFile) -> ClusterReq
     values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}
     servers = values.pop("servers", ()) or project.servers
     values["node_releases"] = pairs(values.get("node_releases", ()), "--node-release")
-    return ClusterRequest(**values, named=read_servers(servers) if servers else ())
+    return ClusterRequest(**values, named=read_servers(servers, store) if servers else ())
 
 
 def pairs(texts: Sequence[str], option: str) -> dict[str, str]:

@@ -31,6 +31,7 @@ _ENTRY = re.compile(r"^debug3: record_hostkey: found (.*)key type \S+ in file (.
 _OFFENDING = re.compile(r"^Offending \S+ key in (.*):(\d+)$", re.M)
 _CHANGED_NAME = re.compile(r"ost key for (\S+) has changed")
 _REFUSED = "\nHost key verification failed."
+_DANGER = "it was reinstalled or is another server, or somebody is intercepting the connection"
 _COMPARE = "compare the fingerprint with the server's own (`ssh-keygen -lf` on its console)"
 
 
@@ -48,18 +49,18 @@ class Contact:
     attempt: Attempt | None = None
 
 
-def first_contact(ssh: UserSsh, command: str = "true", *, remember: bool = False) -> Contact:
+def first_contact(ssh: UserSsh, command: str = "true", *, pinned: Sequence[str] = ()) -> Contact:
     """Check a server's key against the user's ``known_hosts``, and run a command there.
 
     An unknown key is accepted, unless the user has set ``StrictHostKeyChecking yes``.
 
     Parameters:
-        remember: let ssh add an unknown key to the user's ``known_hosts``.
+        pinned: the keys that the server had earlier. An unknown key must be one of them.
 
     Raises:
         MachineError: the server does not answer, or its key is refused.
     """
-    if not is_installed() and not remember:
+    if not is_installed():
         return _contact_without_ssh(ssh)
     attempt = ssh.attempt(command, "StrictHostKeyChecking=yes")
     if attempt.shown_key is None:
@@ -67,17 +68,40 @@ def first_contact(ssh: UserSsh, command: str = "true", *, remember: bool = False
     if _REFUSED not in attempt.log:
         files = [Path(file) for _, file, _ in _ENTRY.findall(attempt.log)]
         key = _key_in(files, attempt) or _ask_for_key(ssh, attempt)
-        return Contact(key, " is known and matches " in attempt.log, attempt)
+        is_known = " is known and matches " in attempt.log
+        if pinned and not is_known and key not in pinned:  # ssh may skip the check for localhost.
+            raise _not_pinned(ssh, fingerprint(key), pinned)
+        return Contact(key, is_known, attempt)
     _refuse_unless_new(ssh, attempt)
-    if remember:
-        attempt = ssh.attempt(command, "StrictHostKeyChecking=accept-new")
-        names = " ".join(ssh.settings().get("userknownhostsfile", ())).split()
-        if key := _key_in([Path(name).expanduser() for name in names], attempt):
-            return Contact(key, True, attempt)
-        return Contact(_ask_for_key(ssh, attempt), False, attempt)
-    with _known_hosts(()) as (file, options):
+    with _known_hosts(pinned) as (file, options):
         attempt = ssh.attempt(command, *options)
+        if pinned and attempt.shown_key and is_refused(attempt):
+            raise _not_pinned(ssh, attempt.shown_key[1], pinned)
         return Contact(_key_in([file], attempt) or _ask_for_key(ssh, attempt), False, attempt)
+
+
+def _not_pinned(ssh: UserSsh, shown: str, pinned: Sequence[str]) -> MachineError:
+    """Return the error for a fingerprint that neither the cluster nor the user knows."""
+    return MachineError(
+        f"{place(ssh.endpoint())} has the host key {shown}, but the cluster has pinned "
+        f"{fingerprint(pinned[0])}: {_DANGER}",
+        host=ssh.name,
+        hint=f"run `{ssh}`, {_COMPARE}, and accept it only if they agree; then run this command "
+        "again",
+    )
+
+
+def remember(ssh: UserSsh, key: str) -> None:
+    """Let ssh add a server's key to the user's ``known_hosts``. This does not log in."""
+    kind = key.partition(" ")[0]
+    attempt = ssh.attempt(
+        "true",
+        "StrictHostKeyChecking=accept-new",
+        f"HostKeyAlgorithms={_ALGORITHMS.get(kind, kind)}",
+        "PreferredAuthentications=none",
+    )
+    if attempt.shown_key and attempt.shown_key[1] != fingerprint(key):
+        raise _two_keys(ssh, fingerprint(key), attempt.shown_key[1])
 
 
 def pinned_attempt(ssh: UserSsh, keys: Sequence[str], command: str = "true") -> Attempt:
@@ -128,16 +152,18 @@ def _refuse_unless_new(ssh: UserSsh, attempt: Attempt) -> None:
     """Raise MachineError for a key that ssh refused, unless it may be pinned on first use."""
     assert attempt.shown_key is not None
     shown = f"{place(ssh.endpoint())} has the host key {' '.join(attempt.shown_key)}"
-    danger = "it was reinstalled or is another server, or somebody is intercepting the connection"
     accept = f"run `{ssh}`, {_COMPARE}, and accept it"
     authorities = [f"{f}:{n}" for marker, f, n in _ENTRY.findall(attempt.log) if marker == "ca "]
     if "REVOKED HOST KEY" in attempt.log or " revoked by file " in attempt.log:
         message, hint = f"{shown}, which is revoked", "give the server new host keys"
     elif offending := _OFFENDING.search(attempt.log):
-        message = f"{shown}, but {offending[1]}:{offending[2]} has another one for it: {danger}"
+        message = f"{shown}, but {offending[1]}:{offending[2]} has another one for it: {_DANGER}"
         name = _CHANGED_NAME.search(attempt.log)
         forget = ["ssh-keygen", "-f", offending[1], "-R", name[1] if name else "HOST"]
-        hint = f"{_COMPARE}; if they agree, run `{shlex.join(forget)}`, then this command again"
+        hint = (
+            f"{_COMPARE}; if they agree, run `{shlex.join(forget)}`, and accept the new key with "
+            f"`{ssh}`"
+        )
     elif authorities:
         message = f"{shown} without a valid certificate of the authority in {authorities[0]}"
         hint = f"renew its host certificate, or {accept}"
@@ -160,12 +186,16 @@ def _ask_for_key(ssh: UserSsh, attempt: Attempt) -> str:
     if key is None:
         raise ssh.no_login(second)
     if fingerprint(key) != expected:
-        raise MachineError(
-            f"{place(ssh.endpoint())} showed the host key {expected}, then {fingerprint(key)}",
-            host=ssh.name,
-            hint="use a name or an address that always leads to the same server",
-        )
+        raise _two_keys(ssh, expected, fingerprint(key))
     return key
+
+
+def _two_keys(ssh: UserSsh, first: str, second: str) -> MachineError:
+    return MachineError(
+        f"{place(ssh.endpoint())} showed the host key {first}, then {second}",
+        host=ssh.name,
+        hint="use a name or an address that always leads to the same server",
+    )
 
 
 def _handshake(ssh: UserSsh, algorithms: str = "") -> tuple[str | None, Attempt]:

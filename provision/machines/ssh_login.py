@@ -35,6 +35,7 @@ TIMEOUT = 60
 _NO_LOGIN = 255
 _UNWANTED_FLAGS = tuple(f"-{letter}" for letter in "AEJMNOSWfqtvy")
 """Flags that would hide the log, skip the command or the key exchange, or override an option."""
+_PROXY_COMMAND = re.compile(r"(ProxyCommand)[=\s].*", re.IGNORECASE | re.DOTALL)
 _MARK = "provision-connection"
 _MARKED_LINE = re.compile(rf"{_MARK} ?(.*)\n")
 _SHOWN_KEY = re.compile(r"^debug1: Server host (?:key|certificate): (\S+) (SHA256:[\w+/]+)", re.M)
@@ -140,8 +141,9 @@ class UserSsh:
         return dataclasses.replace(self, destination=self.destination._replace(user=user))
 
     def __str__(self) -> str:
-        """Return the command with which the user can try the same login."""
-        return shlex.join(["ssh", *(word for word in self._words() if word != "--")])
+        """Return the command with which the user can try the same login, without secrets."""
+        words = (_PROXY_COMMAND.sub(r"\1=...", word) for word in self._words() if word != "--")
+        return shlex.join(["ssh", *words])
 
     def settings(self) -> Settings:
         """Return what ssh would use for this server. This opens no connection.
@@ -193,7 +195,11 @@ class UserSsh:
         if not is_installed():
             raise UsageError("the program ssh is missing", hint=how_to_install("ssh"))
         own = [*options, *_SESSION]
-        if self.settings().get("connecttimeout", ["none"])[0] == "none":
+        settings = self.settings()
+        is_pinned = any(option.startswith("HostKeyAlias=") for option in options)
+        if is_pinned and settings.get("knownhostscommand", ["none"])[0] != "none":
+            own.append("KnownHostsCommand=none")  # Older versions of ssh lack this setting.
+        if settings.get("connecttimeout", ["none"])[0] == "none":
             own.append("ConnectTimeout=10")
         script = f"sh -c 'echo {_MARK} $SSH_CONNECTION'; {command}"
         # Files instead of pipes, which a jump host's background process could keep open.

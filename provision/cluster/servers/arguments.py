@@ -6,12 +6,12 @@ import dataclasses
 import re
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster.cluster import target
+from provision.cluster.cluster import Cluster, NoSuchCluster, target
 from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.names import LOGIN_PASSWORDS
@@ -19,8 +19,12 @@ from provision.cluster.servers import from_inventory, requirements
 from provision.errors import UsageError, did_you_mean
 from provision.machines import host_keys
 from provision.machines.destination import Destination
+from provision.machines.driver import Endpoint
+from provision.machines.installing import how_to_install
+from provision.machines.server_options import route
 from provision.machines.ssh_files import known_hosts_text
-from provision.machines.ssh_login import TIMEOUT, UserSsh
+from provision.machines.ssh_login import TIMEOUT, UserSsh, is_installed
+from provision.machines.store import ClusterStore
 from provision.threads import ThreadPool
 
 _NAMED = re.compile(r"(\w[\w.-]*)=(.+)")
@@ -40,13 +44,17 @@ class _Server:
     key: str = ""
 
 
-def read_servers(texts: Sequence[str]) -> tuple[DeclaredNode, ...]:
+def read_servers(
+    texts: Sequence[str], store: ClusterStore | None = None
+) -> tuple[DeclaredNode, ...]:
     """Return existing servers as machines of a cluster.
 
     Parameters:
         texts: each one is a destination for OpenSSH, ``[ssh://][user@]host[:port]``, or the path
             of an inventory. A server given as a destination is named after its host name, unless
             it is written as ``NAME=destination``. A host from an inventory keeps its name.
+        store: the cluster that gets the servers. A key that is not in the user's ``known_hosts``
+            is added there only if this is given, and the cluster has pinned no other one.
 
     Raises:
         UsageError: an argument is neither a destination nor an inventory, or two servers have the
@@ -56,8 +64,10 @@ def read_servers(texts: Sequence[str]) -> tuple[DeclaredNode, ...]:
     """
     parsed = [_parse(text) for text in texts]  # Refuse bad input before the first connection.
 
+    pinned = _pinned(store) if store and any(isinstance(p, Destination) for p in parsed) else None
+
     def read(text: str, entry: list[_Server] | Destination) -> list[_Server]:
-        return [_visit(text, entry)] if isinstance(entry, Destination) else entry
+        return [_visit(text, entry, pinned)] if isinstance(entry, Destination) else entry
 
     # sshd drops some connections if more than ten are logging in, and they may share a bastion.
     with ThreadPool(max_workers=8) as pool:
@@ -127,13 +137,29 @@ def _options(server: Destination) -> dict[str, str]:
     return {name: str(value) for name, value in options.items() if value}
 
 
-def _visit(text: str, server: Destination) -> _Server:
+def _pinned(store: ClusterStore) -> Mapping[str, Endpoint]:
+    try:
+        return Cluster.open(store.root, store.name).endpoints
+    except NoSuchCluster:
+        return {}
+
+
+def _visit(text: str, server: Destination, pinned: Mapping[str, Endpoint] | None) -> _Server:
     """Log in to a server with the user's ssh, and name it after its host name."""
     ssh = UserSsh(server.host, server)
+    if not is_installed():
+        raise UsageError("the program ssh is missing", hint=how_to_install("ssh"))
+    endpoint = ssh.endpoint()
+    keys = [
+        key
+        for stored in (pinned or {}).values()
+        if route(stored) == route(endpoint) or stored.destination == endpoint.destination
+        for key in stored.host_keys
+    ]
     contacts: list[host_keys.Contact] = []
 
     def run(command: str) -> subprocess.CompletedProcess[str]:
-        contacts.append(host_keys.first_contact(ssh, command, remember=True))
+        contacts.append(host_keys.first_contact(ssh, command, pinned=keys))
         attempt = contacts[-1].attempt
         assert attempt is not None
         if attempt.is_logged_in:
@@ -142,12 +168,18 @@ def _visit(text: str, server: Destination) -> _Server:
             return _run_with_password(ssh, contacts[-1].key, password, command)
         raise ssh.no_login(attempt)
 
-    host, user = str(server._replace(user=None)), ssh.settings()["user"][0]
+    host, user = str(server._replace(user=None)), endpoint.user
     name = requirements.describe(run, host, user, has_password=passwords.has_become_password())
     contact = contacts[-1]
     assert contact.attempt is not None
     options = _options(server) | {"local-address": contact.attempt.local_address}
-    if contact.is_known:  # Only a key that the user's ssh trusts may replace a pinned one.
+    if not contact.is_known and pinned is not None:
+        # The address may be new, and the host name that of a node.
+        keys = list(pinned[name].host_keys) if name in pinned else []
+        if keys and contact.key not in keys:
+            contact = host_keys.first_contact(ssh, pinned=keys)  # Its key may be of another type.
+        host_keys.remember(ssh, contact.key)
+    if contact.is_known or pinned is not None:  # This option replaces a pinned key.
         options["host-key"] = contact.key
     return _Server(_node(name, options), text, contact.key)
 

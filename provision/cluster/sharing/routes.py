@@ -15,7 +15,7 @@ from provision.machines.destination import Destination
 from provision.machines.driver import Endpoint
 from provision.machines.ssh_login import UserSsh
 from provision.machines.state import ClusterState
-from provision.transport.target import split_jump
+from provision.transport.target import BECOME_METHODS, CLIENTS, split_jump
 
 _HAD_COMMAND = "proxycommand false"
 """Stands for a ProxyCommand in an export. The real one may contain a secret."""
@@ -62,7 +62,9 @@ def without_ssh_options(state: ClusterState) -> ClusterState:
     }
     return with_each_node(
         dataclasses.replace(state, machines=machines),
-        lambda node: dataclasses.replace(node, options=kept(node.options), inventory=""),
+        lambda node: dataclasses.replace(
+            node, options=kept(node.options), inventory="", connection=_harmless(node.connection)
+        ),
     )
 
 
@@ -101,6 +103,16 @@ def options_for(endpoint: Endpoint, options: Mapping[str, str]) -> dict[str, str
     way = dict(zip(_WAY, (host, user, port, ",".join(endpoint.jump_hosts)), strict=True))
     others = {name: value for name, value in options.items() if name not in _WAY}
     return {name: str(value) for name, value in way.items() if value} | others
+
+
+def _harmless(connection: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings that name no program, which would run with the importer's login."""
+    choices = {"ansible_become_method": BECOME_METHODS, "provision_ssh_client": CLIENTS}
+    return {
+        name: value
+        for name, value in connection.items()
+        if value in choices.get(name, ()) or name == "ansible_ssh_timeout"
+    }
 
 
 def _has_command(endpoint: Endpoint) -> bool:

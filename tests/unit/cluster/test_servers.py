@@ -16,7 +16,7 @@ from provision.cluster.plan import plan
 from provision.cluster.request import ClusterRequest
 from provision.cluster.servers import read_servers, require_free
 from provision.cluster.shape import Named, Shape
-from provision.errors import UsageError
+from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
 from provision.machines.server_options import find_server
 from provision.machines.state import add_destination, load_endpoint
@@ -174,3 +174,13 @@ def test_a_named_destination_is_kept_as_written() -> None:
 def test_plan_names_a_new_server_that_up_would_refuse(tmp_path: Path) -> None:
     result = plan(tmp_path, "lab", ClusterRequest(named=read_servers(["db=127.0.0.1:1"])))
     assert "no SSH server at 127.0.0.1:1" in result.failures["db"].message
+
+
+@pytest.mark.parametrize(
+    "option", ["-oProxyCommand='false secret'", "-o 'proxycommand false secret'"]
+)
+def test_errors_hide_a_proxy_command(option: str) -> None:
+    spec = MachineSpec("db", 101, options={"address": "127.0.0.1", "ssh-arguments": option})
+    with pytest.raises(MachineError, match="behind its ProxyCommand") as caught:
+        find_server(spec, None, print)
+    assert "secret" not in caught.value.render()

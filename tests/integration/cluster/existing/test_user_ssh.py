@@ -21,6 +21,7 @@ from provision.machines import ssh_files, ssh_login
 from provision.machines.driver import ClusterSpec, Endpoint, MachineSpec
 from provision.machines.ssh_greeting import fingerprint
 from provision.machines.static import StaticDriver
+from provision.machines.store import ClusterStore
 from provision.transport import openssh
 from tests.compat import ansible_venv
 from tests.integration.cluster.existing.servers import (
@@ -160,11 +161,25 @@ def test_an_unknown_key_is_refused_if_the_user_is_strict(home: SshHome, tmp_path
         adopt(tmp_path, "web", **{"ssh-arguments": "-o StrictHostKeyChecking=yes"})
 
 
-def test_a_key_that_nothing_remembers_cannot_replace_a_pinned_one(home: SshHome) -> None:
-    assert "host-key" in read_servers(["web"])[0].options
+def test_an_unknown_key_cannot_replace_a_pinned_one(
+    home: SshHome, servers: list[Server], tmp_path: Path
+) -> None:
+    line, known = command_line(tmp_path), home.known_hosts.read_text()
+    line.run("up", "--no-install", "web")
     assert "\nweb " in home.known_hosts.read_text()
-    home.configure(f"UserKnownHostsFile {os.devnull}")
+    store = ClusterStore(tmp_path / ".provision", line.cluster)
+    pinned = store.known_hosts.read_text()
+    home.known_hosts.write_text(known)
     assert "host-key" not in read_servers(["web"])[0].options
+    # The same host name with other keys, at another address and then behind the same alias.
+    home.configure(f"Host twin\n HostName {servers[0].address}\n HostKeyAlias twin")
+    with pytest.raises(MachineError, match="but the cluster has pinned"):
+        read_servers(["root@twin"], store)
+    home.configure("Host web\n Port 22")
+    assert "the cluster has pinned" in " ".join(line.run("up", "web", expect=1).stderr.split())
+    assert (home.known_hosts.read_text(), store.known_hosts.read_text()) == (known, pinned)
+    home.trust("web", servers[0].node.endpoint.host_keys[0])
+    assert read_servers(["web"], store)[0].options["host-key"] not in pinned
 
 
 def test_a_fingerprint_of_any_type_is_checked_behind_a_jump_host(

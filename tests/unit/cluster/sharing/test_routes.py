@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.declaration import CONNECTION_VARIABLES
 from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import export
@@ -108,6 +109,9 @@ def test_an_import_takes_no_option_of_ssh(
     record["endpoint"]["ssh_settings"] = ["proxycommand unwanted", "pkcs11provider unwanted"]
     record["spec"]["options"]["ssh-arguments"] = node["options"]["ssh-arguments"] = "-F unwanted"
     node["inventory"] = "/unwanted"
+    node["connection"] = dict.fromkeys(
+        set(CONNECTION_VARIABLES) - {"ansible_ssh_timeout"}, "unwanted"
+    )
     text = sealed.seal(json.dumps({**document, "state": json.dumps(state)}).encode(), PASSPHRASE)
     folder = imported(tmp_path, text, take_over=take_over).cluster.store.directory
     files = [file for file in folder.rglob("*") if file.is_file()]
