@@ -16,12 +16,15 @@ _Chain = Tuple[str, str, str]
 def find(interface: str, ports: Sequence[int], senders: Sequence[str]) -> List[List[str]]:
     """Return each firewall as its name and the place for new rules. Nothing is changed.
 
-    The place is a zone of firewalld, or the family, table and chain of nftables.
+    The place is a zone of firewalld, or the family, table and chain of nftables. The name
+    ``provision`` stands for the cluster's own restriction of its ports.
 
     Parameters:
         interface: the one at which the packets arrive.
         senders: the addresses of the nodes.
     """
+    from provision.agent.survey.network import TABLE  # A healthy network does not need it.
+
     firewalls = []
     if "Status: active" in _output("ufw", "status"):
         firewalls.append(["ufw"])
@@ -34,7 +37,9 @@ def find(interface: str, ports: Sequence[int], senders: Sequence[str]) -> List[L
             firewalls.append(["iptables"])
     with contextlib.suppress(ValueError, KeyError):
         ruleset = json.loads(_output("nft", "--json", "list", "ruleset"))["nftables"]
-        firewalls += [["nftables", *chain] for chain in dropping_chains(ruleset, ports, senders)]
+        for chain in dropping_chains(ruleset, ports, senders):
+            is_own = " ".join(chain[:2]) == TABLE
+            firewalls.append(["provision"] if is_own else ["nftables", *chain])
     return firewalls
 
 

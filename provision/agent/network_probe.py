@@ -59,7 +59,8 @@ def watch(token: str, tcp_ports: List[int], declared: Mapping[str, str]) -> Dict
     }
     state = _swarm_state()
     if state:
-        addresses = {"swarm": state.get("AdvertiseAddr"), "data_path": state.get("DataPathAddr")}
+        advertised = state.get("AdvertiseAddr") or state.get("LocalAddr")
+        addresses = {"swarm": advertised, "data_path": state.get("DataPathAddr")}
     else:
         addresses = {key: _address_of(text, interfaces) for key, text in declared.items()}
     own_port = str(addresses.get("swarm")).rpartition(":")[2]

@@ -19,7 +19,7 @@ _SEND_ERRORS = {
     "ENETUNREACH": "the sender has no route to it",
     "EHOSTUNREACH": "the sender has no route to it",
 }
-_PLACES = {"ufw": 0, "iptables": 0, "firewalld": 1, "nftables": 3}
+_PLACES = {"provision": 0, "ufw": 0, "iptables": 0, "firewalld": 1, "nftables": 3}
 """The number of words with which a node says where each firewall takes new rules."""
 _PERSISTENCE = {
     "nftables": "add the rules to /etc/nftables.conf to keep them after a restart",
@@ -27,6 +27,12 @@ _PERSISTENCE = {
 }
 
 Firewall = tuple[str, ...]
+
+_RESTRICTION = ("provision",)
+_RESTRICTION_HINT = (
+    "run `provision up` to update its rules; if the ports stay blocked, add the senders' addresses "
+    "to cluster_allow_from"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +53,16 @@ class Fix:
 
     def finding(self) -> Finding:
         if not self.commands:
-            return Finding(self.nodes, "showed no rule against incoming packets", hint=self.remark)
+            problem = "showed no rule against incoming packets"
+            if self.firewall:
+                problem = f"shut out nodes through {self.firewall}"
+            return Finding(self.nodes, problem, hint=self.remark)
         hint = f"run `{'; '.join(self.commands)}` there as root, and {self.remark}"
         return Finding(self.nodes, f"must open these ports in {self.firewall}", hint=hint)
 
     def lines(self) -> list[str]:
         if not self.commands:
-            return [f"no rule against incoming packets was found on {self.nodes}: {self.remark}"]
+            return [str(self.finding())]
         heading = f"to open them in {self.firewall}, run as root on {self.nodes}:"
         return [heading, *(f"  {command}" for command in self.commands), self.remark]
 
@@ -111,9 +120,19 @@ def fixes(view: ClusterView, measurement: Measurement) -> list[Fix]:
 
     view.for_each(receivers, look)
     groups: dict[tuple[Firewall, ...], list[str]] = {}
+    restricted = []
     for node in receivers:
-        groups.setdefault(firewalls.get(node.name, ()), []).append(node.name)
+        own = firewalls.get(node.name, ())
+        if _RESTRICTION in own:
+            restricted.append(node.name)
+        if own != (_RESTRICTION,):
+            others = tuple(firewall for firewall in own if firewall != _RESTRICTION)
+            groups.setdefault(others, []).append(node.name)
     result = []
+    if restricted:
+        result.append(
+            Fix(grouping.names(restricted), "cluster_restrict_ports", (), _RESTRICTION_HINT)
+        )
     for own, members in groups.items():
         nodes = grouping.names(members, complete=True)
         if len(members) == len(view.nodes) > grouping.FEW:

@@ -89,7 +89,7 @@ def _wait_until_connected(view: ClusterView, manager: Node, workload: Workload) 
                 return []
             failed_attempts += 1
             # It takes a moment until other nodes know a new task, so one failure means nothing.
-            if failed_attempts == 2 and (causes := _network_faults(view, findings)):
+            if failed_attempts % 10 == 2 and (causes := _network_faults(view, findings)):
                 return causes
         # A slow node needs the time between two attempts to start its task.
         if is_last or view.given_up.wait(max(INTERVAL, duration)):

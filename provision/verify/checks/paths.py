@@ -32,6 +32,9 @@ PAUSES = (0.0, 0.05, 0.1, 0.2, 0.2, 0.5, 1.0)
 _MINOR_ROUNDS = 5
 """The rounds for sizes and optional ports, so that a network that works is not tried for long."""
 
+_ASSUMED = "overlay networks of a new swarm"
+"""The purpose of a port that no manager has confirmed. An existing swarm may use another one."""
+
 _STEP = 32
 _FEW = 7
 """Up to this many managers or servers, each node tries all of them, because it needs all."""
@@ -102,16 +105,19 @@ def ports_in_use(view: ClusterView) -> list[Port]:
 
     def ask(manager: Node) -> Iterator[Finding]:
         info = view.engine(manager, "ask its Docker Engine", timeout=5).get("/info")
-        with suppress(KeyError, TypeError, ValueError):
-            numbers.append(int(info["Swarm"]["Cluster"]["DataPathPort"]) % 65536)
+        with suppress(KeyError, TypeError, ValueError, AttributeError):
+            numbers.append(int(info["Swarm"]["Cluster"].get("DataPathPort", 0)) % 65536)
         return iter(())
 
-    view.for_each(view.managers[:3], ask)
-    if view.managers and not numbers:
+    view.for_each(view.managers[:_FEW], ask)
+    if numbers:
+        return cluster_ports(data_path_port=max(numbers))
+    if view.managers:
         with suppress(TypeError, ValueError):
             declared = view.variables(view.managers[0].name).get("swarm_data_path_port", 0)
             numbers.append(int(declared) % 65536)
-    return cluster_ports(data_path_port=max(numbers, default=0))
+    ports = cluster_ports(data_path_port=max(numbers, default=0))
+    return [replace(port, purpose=_ASSUMED) if is_overlay(port) else port for port in ports]
 
 
 def measure(
@@ -210,7 +216,10 @@ class _Run:
         self._on_each(self._view.nodes, begin)
 
     def plan(self, ports: Sequence[Port], mtu: int) -> None:
+        has_swarm = any(node.name not in self._result.joining for node in self._nodes)
         for port in ports:
+            if has_swarm and port.purpose == _ASSUMED:
+                continue
             for sender, receiver in self._pairs(port):
                 address, number = self._destination(receiver, port)
                 link = Link(sender, receiver, replace(port, number=number))

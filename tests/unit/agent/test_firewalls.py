@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from provision.agent import firewalls, network_probe
 from provision.agent.firewalls import dropping_chains, iptables_can_drop
 
 
@@ -76,3 +79,22 @@ def test_a_chain_that_admits_all_nodes_needs_no_rule(admitted: list[str], count:
         {"rule": {**place, "chain": "base", "expr": [{"drop": None}]}},
     ]
     assert len(dropping_chains(ruleset, [4789], ["10.0.0.1", "10.0.0.2"])) == count
+
+
+def test_the_clusters_own_table_is_not_the_users_firewall(monkeypatch: pytest.MonkeyPatch) -> None:
+    chain = {"family": "inet", "name": "input", "hook": "input", "policy": "drop"}
+    ruleset = [{"chain": {**chain, "table": table}} for table in ("provision_ports", "filter")]
+    outputs = {"nft": json.dumps({"nftables": ruleset})}
+    monkeypatch.setattr(firewalls, "_output", lambda program, *_: outputs.get(program, ""))
+    expected = [["provision"], ["nftables", "inet", "filter", "input"]]
+    assert firewalls.find("eth0", [4789], ["10.0.0.1"]) == expected
+
+
+def test_a_member_that_advertises_nothing_is_tried_at_its_detected_address(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    state = {"AdvertiseAddr": "", "LocalAddr": "10.0.0.7"}
+    monkeypatch.setattr(network_probe, "_swarm_state", lambda: state)
+    # Raw sockets need root.
+    monkeypatch.setattr(network_probe, "_Watcher", lambda *_: SimpleNamespace(run=list))
+    assert network_probe.watch("00" * 8, [], {})["swarm"] == "10.0.0.7"

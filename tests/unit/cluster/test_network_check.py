@@ -46,6 +46,7 @@ def test_ports_that_the_command_does_not_need_stop_nothing(nodes: FakeNetwork) -
 
 
 def test_the_declared_port_and_encryption_of_a_new_swarm_are_tried(nodes: FakeNetwork) -> None:
+    nodes.joining = {node.name for node in nodes.nodes}
     networks = [{"name": "secret", "driver_options": {"encrypted": ""}}]
     run(nodes, swarm_data_path_port="9789", swarm_networks=networks)
     ports = {port for _, _, port in nodes.sent}
@@ -54,6 +55,7 @@ def test_the_declared_port_and_encryption_of_a_new_swarm_are_tried(nodes: FakeNe
 
 
 def test_a_variable_overrides_the_measured_mtu(nodes: FakeNetwork) -> None:
+    nodes.joining = {node.name for node in nodes.nodes}
     assert run(nodes)[0] == 0
     nodes.path_mtu = 1400
     assert run(nodes)[0] == 1400

@@ -119,3 +119,19 @@ def test_only_networks_that_lose_packets_are_named() -> None:
     assert "`ip link set dev eth0 mtu 1400`" in finding
     nodes.interface_mtu = 1400
     assert lines(network.mtu, nodes) == []
+
+
+def test_the_clusters_own_restriction_gets_no_rule_by_hand() -> None:
+    nodes = swarm(2)
+    nodes.firewalls = [["provision"]]
+    nodes.is_blocked = lambda *link: link == ("n1", "n2", "4789/udp")
+    _, fix = lines(network.ports, nodes)
+    assert fix.startswith("n2 shut out nodes through cluster_restrict_ports; run `provision up` ")
+
+
+def test_the_overlay_port_of_a_swarm_is_not_guessed() -> None:
+    nodes = FakeNetwork(3)  # No Engine answers.
+    nodes.is_blocked = lambda *link: link[2] == "4789/udp"
+    assert network.find_blocked(nodes.view) == []
+    nodes.joining = {"n1", "n2", "n3"}
+    assert "UDP 4789" in str(network.find_blocked(nodes.view)[0])

@@ -84,7 +84,7 @@ def running_swarm(count: int, **outcomes: str) -> FakeNetwork:
     names = [f"n{number}" for number in range(1, count + 1)]
     lines = [f"probe.{name}.t {outcomes.get(name, f'reached {name}')}" for name in names]
     responses = {
-        "/info": {"Swarm": {"ControlAvailable": True}},
+        "/info": {"Swarm": {"ControlAvailable": True, "Cluster": {"DataPathPort": 4789}}},
         "/images": {},
         "/services/": {},
         "/networks": [{"Name": "services", "Driver": "overlay"}],
