@@ -157,11 +157,12 @@ def carry(present: Cluster, cluster: Cluster) -> Cluster:
 
 
 def refuse(present: Cluster | None, cluster: Cluster, survey: Survey) -> None:
-    """Raise an error if settings cannot be read, or would change what a running Consul keeps."""
+    """Raise an error if settings cannot be read, or contradict a running swarm or Consul."""
     nodes = [*cluster.declaration.nodes, *(present.declaration.nodes if present else ())]
     if not any(node.inventory or node.inventory_variables for node in nodes):
         return
     require_readable(cluster)
+    _refuse_activation(cluster, survey)
     if not cluster.has_consul:
         return
     values = {
@@ -190,13 +191,23 @@ def refuse(present: Cluster | None, cluster: Cluster, survey: Survey) -> None:
 
 
 def changes(present: Cluster | None, cluster: Cluster) -> Iterator[Change]:
-    """Yield a change for each running node that begins or ceases to follow an inventory."""
+    """Yield a change for each running node that begins or ceases to follow an inventory.
+
+    A stored switch or availability that an inventory changes is one too, because a command such
+    as `node drain` may have set it.
+    """
     if present is None:
         return
     before, after = present.declaration, cluster.declaration
     is_first = not first_inventory(before)
     hosts = _hosts(cluster)
     switched = [v for v, field, _ in _switches(hosts) if _differ(before, after, field)]
+    flipped = [
+        f"{variable}: {str(not is_on).lower()} -> {str(is_on).lower()}"
+        for variable, field, value in _switches(hosts)
+        if _differ(before, after, field) and bool(getattr(after, field)) == value
+        for is_on in [value != (field == "insecure_consul")]
+    ]
     for new in after.nodes:
         if new.name not in present.endpoints:
             continue
@@ -213,9 +224,36 @@ def changes(present: Cluster | None, cluster: Cluster) -> Iterator[Change]:
                 gained.append(f"its group swarm_{new.role}s")
             if gained:
                 yield Change(APPLY, new.name, f"new from the inventory: {', '.join(gained)}")
+        elif texts := [*flipped, *_new_availability(before, after, new.name, hosts)]:
+            yield Change(APPLY, new.name, f"as the inventory says: {', '.join(texts)}")
         has_left = is_first or (old.inventory and new.name not in hosts)
         if (has_left or old.inventory != new.inventory) and (lost := old_names - new_names):
             yield Change(APPLY, new.name, f"no longer from an inventory: {', '.join(sorted(lost))}")
+
+
+def _new_availability(
+    before: Declaration, after: Declaration, name: str, hosts: Mapping[str, Inventory]
+) -> Iterator[str]:
+    old, new = (each.resolve(each.node(name)).availability for each in (before, after))
+    if old != new and name in hosts and _value(hosts[name], name, names.AVAILABILITY) == new:
+        yield f"{names.AVAILABILITY}: {old} -> {new}"
+
+
+def _refuse_activation(cluster: Cluster, survey: Survey) -> None:
+    """Raise UsageError if an inventory would activate a server that is drained in its swarm."""
+    for name, inventory in _hosts(cluster).items():
+        node = survey.nodes.get(name)
+        if not node or _value(inventory, name, names.AVAILABILITY) != "active" or not node.is_new:
+            continue
+        for row in (row for other in survey.nodes.values() for row in other.schedule.nodes):
+            found = row["Spec"]["Availability"]
+            if row["ID"] == node.swarm.get("NodeID") and found != "active":
+                raise UsageError(
+                    f"nothing was changed, because {name} has the availability {found} in its "
+                    f"swarm, but {names.AVAILABILITY} is active in the inventory",
+                    hint=f"set it to {found} there, or activate the node with `docker node "
+                    "update --availability active`",
+                )
 
 
 def _differ(before: Declaration, after: Declaration, field: str) -> bool:

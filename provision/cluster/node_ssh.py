@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import tempfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import IO, Any
@@ -23,7 +23,7 @@ from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.installing import how_to_install
 from provision.terminal import clean
-from provision.transport import become, login_errors, openssh
+from provision.transport import become, login_errors, openssh, users_master
 from provision.transport.target import Become, Target
 
 NO_CONNECTION = 255
@@ -82,9 +82,24 @@ def command(cluster: Cluster, node: str, *options: str) -> list[str]:
     if not openssh.is_installed(target):
         raise UsageError("this machine has no ssh client", hint=how_to_install("ssh"))
     # A connection that ssh keeps for later would hold this command's output open.
-    words = openssh.command(target, *options, "-o", "ControlMaster=no")
+    first = [*options, "-o", "ControlMaster=no"]
+    if cluster.endpoints[node].destination:  # The user's configuration applies.
+        first += _only_pinned(target, options)
+    words = openssh.command(target, *first)
     # Without "--", ssh accepts options after the destination. No destination begins with "-".
     return [word for word in words if word != "--"]
+
+
+def _only_pinned(target: Target, options: Sequence[str]) -> list[str]:
+    """Return the options that keep the user's configuration from bypassing the pinned keys."""
+    settings = openssh.settings(target)
+    words = openssh.pin_options(target, settings)
+    if any(option.startswith("ControlPath=") for option in options):
+        return words
+    with suppress(Unreachable):  # ssh's own login then reports the wrong key.
+        if users_master.can_share(target, settings):
+            return words
+    return [*words, "-o", "ControlPath=none"]
 
 
 def environment(cluster: Cluster, node: str) -> dict[str, str]:

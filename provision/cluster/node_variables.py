@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from provision.cluster.cluster import Cluster
@@ -12,6 +12,8 @@ from provision.errors import TemplateError
 
 if TYPE_CHECKING:
     from provision.inventory import Host, Inventory
+
+HIDDEN = "***"
 
 
 def declared_variables(cluster: Cluster, name: str) -> dict[str, Any]:
@@ -39,6 +41,33 @@ def declared_variables(cluster: Cluster, name: str) -> dict[str, Any]:
             except TemplateError:
                 continue
     return variables
+
+
+def vault_texts(cluster: Cluster, name: str, prefix: str) -> set[str]:
+    """Return the texts in those settings of a node that have a prefix and come from a vault."""
+    from provision.cluster.inventories.secrets import from_vault
+
+    def texts(value: Any) -> Iterator[str]:
+        if isinstance(value, Mapping | list):
+            for part in value.values() if isinstance(value, Mapping) else value:
+                yield from texts(part)
+        elif value not in (None, "") and not isinstance(value, bool):
+            yield str(value)
+
+    declared = declared_variables(cluster, name)
+    values = {k: v for k, v in declared.items() if k.startswith(prefix) and names.is_setting(k)}
+    inventory, host = _find(cluster, name)
+    found = from_vault(inventory, host, cluster.variables, values, _addresses(cluster, inventory))
+    # A setting that needs facts is still a template, and has no secret yet.
+    return {text for key in found for text in texts(values[key]) if "{{" not in text}
+
+
+def hide(value: Any, secrets: Collection[str]) -> Any:
+    """Return ``***`` for a value that contains a result of ``vault_texts``, else the value."""
+    if isinstance(value, Mapping | list):
+        parts = value.values() if isinstance(value, Mapping) else value
+        return HIDDEN if any(hide(part, secrets) == HIDDEN for part in parts) else value
+    return HIDDEN if value is not None and any(text in str(value) for text in secrets) else value
 
 
 def written_variables(cluster: Cluster, name: str) -> dict[str, Any]:
@@ -103,12 +132,18 @@ def _is_raw(value: Any) -> bool:
 def _scope(cluster: Cluster, inventory: Inventory, host: Host) -> Mapping[str, Any]:
     from provision.cluster.inventories.source import scope_of
 
+    addresses = _addresses(cluster, inventory)
+    return scope_of(inventory, host, cluster.variables, inventory.vault, addresses)
+
+
+def _addresses(cluster: Cluster, inventory: Inventory) -> Callable[[str], dict[str, Any]]:
     def addresses(name: str) -> dict[str, Any]:
         endpoint = cluster.endpoints.get(name)
         if endpoint is None:
             return {}
         known = {"ansible_host": endpoint.address, "ansible_user": endpoint.user}
-        known |= inventory.variables(inventory.hosts[name]) if name in inventory.hosts else {}
+        own = inventory.variables(inventory.hosts[name]) if name in inventory.hosts else {}
+        known = {key: value for key, value in known.items() if key not in own}
         return {**known, "cluster_address": endpoint.cluster_address}
 
-    return scope_of(inventory, host, cluster.variables, inventory.vault, addresses)
+    return addresses

@@ -193,9 +193,12 @@ def _is_encrypted(path: str) -> bool:
 
 def host_key_error(target: Target, settings: Settings) -> Unreachable | None:
     """Return the error for a host's key, or None if the key is trusted or cannot be fetched."""
-    entry = _shown_key(target)
-    if entry is None:
-        return None
+    entry = shown_key(target)
+    return key_error(target, settings, entry) if entry else None
+
+
+def key_error(target: Target, settings: Settings, entry: list[str]) -> Unreachable | None:
+    """Return the error for a result of ``shown_key``, or None if the key is trusted."""
     name, kind, key = entry
     files = [*settings.files("userknownhostsfile"), *settings.files("globalknownhostsfile")]
     try:
@@ -213,7 +216,7 @@ def host_key_error(target: Target, settings: Settings) -> Unreachable | None:
     return None
 
 
-def _shown_key(target: Target) -> list[str] | None:
+def shown_key(target: Target) -> list[str] | None:
     """Return the name, type and key that ssh would add to known_hosts. Do not log in."""
     file = children.private_path()
     first = openssh.as_options(

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from provision.agent.loader import MAGIC
 from provision.errors import Unreachable
-from provision.transport import children, login_errors, openssh
+from provision.transport import children, login_errors, openssh, users_master
 from provision.transport.logins import Deadline
 from provision.transport.openssh import as_options
 from provision.transport.target import Target
@@ -122,10 +122,9 @@ class OpenSshConnection:
         self._socket: Path | None = None
         self._is_closed = False
         overrides = [f"{name}={value}" for name, value in _OVERRIDES.items() if name in settings]
-        if target.known_hosts and "knownhostscommand" in settings:
-            overrides.append("KnownHostsCommand=none")
-        self._program, *self._arguments = openssh.command(target, *as_options(*overrides))
-        if is_repeated or not self._can_share_users_master():
+        first = [*as_options(*overrides), *openssh.pin_options(target, settings)]
+        self._program, *self._arguments = openssh.command(target, *first)
+        if is_repeated or not users_master.can_share(target, settings):
             self._log_in(may_share=is_repeated)
 
     @property
@@ -186,20 +185,9 @@ class OpenSshConnection:
         return True
 
     def control_path(self) -> list[str]:
-        """Return the option that names the own master's socket, if there is one."""
-        return (
-            as_options(f"ControlPath={openssh.quoted_path(self._socket)}") if self._socket else []
-        )
-
-    def _can_share_users_master(self) -> bool:
-        """Return whether the user's own master is running. Raises Unreachable for a wrong key."""
-        if not self._settings.given("controlpath") or not self._master_answers():
-            return False
-        # That master has checked the key against other files than the pinned one.
-        is_pinned = self._target.known_hosts and self._target.host_key_checking
-        if is_pinned and (error := login_errors.host_key_error(self._target, self._settings)):
-            raise error
-        return True
+        """Return the option that names the socket of the master, which may be the user's."""
+        path = self._socket or self._settings.given("controlpath")
+        return as_options(f"ControlPath={openssh.quoted_path(path)}") if path else []
 
     def _log_in(self, *, may_share: bool) -> None:
         log = self._start_master()
@@ -210,7 +198,8 @@ class OpenSshConnection:
         if log is None:
             return
         self._master = self._socket = None
-        if may_share and login_errors.is_denied(log) and self._can_share_users_master():
+        may_share = may_share and login_errors.is_denied(log)
+        if may_share and users_master.can_share(self._target, self._settings):
             return
         error = login_errors.login_error(self._target, log, self._settings)
         if login_errors.is_denied(log) and login_errors.open_key_files(log):

@@ -12,7 +12,7 @@ import os
 import shlex
 import shutil
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from provision import hostport
@@ -24,6 +24,21 @@ DEAD_AFTER = 30
 """Seconds without an answer after which a connection counts as broken."""
 SETTINGS_TIMEOUT = 60
 """Seconds that ``ssh -G`` may take. It runs the commands of ``Match exec``."""
+
+HOST_KEY_SETTINGS = frozenset(
+    {
+        "checkhostip",
+        "globalknownhostsfile",
+        "hostkeyalias",
+        "knownhostscommand",
+        "nohostauthenticationforlocalhost",
+        "stricthostkeychecking",
+        "updatehostkeys",
+        "userknownhostsfile",
+        "verifyhostkeydns",
+    }
+)
+"""The settings that decide which host keys ssh accepts."""
 
 _FLAGS = "1246AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
 _DROPPED_FLAGS = frozenset("EGMNOQTVWefnqstvy")
@@ -160,6 +175,12 @@ def _own_settings(target: Target) -> list[str]:
     return lines
 
 
+def pin_options(target: Target, settings: Settings) -> list[str]:
+    """Return the options that a pin needs beyond ``options``. Old versions of ssh reject them."""
+    has_command = target.known_hosts and settings.given("knownhostscommand")
+    return as_options("KnownHostsCommand=none") if has_command else []
+
+
 def config_file(target: Target) -> Path:
     """Return the target's configuration file. Raises UsageError if a named one is missing."""
     path = Path(target.ssh_config or "~/.ssh/config").expanduser()
@@ -266,9 +287,31 @@ def users_command(target: Target, *first: str) -> str:
     words += ["-J", ",".join(target.jump_hosts)] if target.jump_hosts else []
     words += ["-p", str(target.port)] if target.port else []
     words += [word for key in target.key_files for word in ("-i", key)]
-    words += [*as_options(*target.ssh_options), *target.ssh_arguments]
+    words += for_display([*as_options(*target.ssh_options), *target.ssh_arguments])
     host = target.address or target.name
     return shlex.join([*words, f"{target.user}@{host}" if target.user else host])
+
+
+def for_display(words: Sequence[str]) -> list[str]:
+    """Return ssh's arguments without the text of a ProxyCommand, which may contain a secret."""
+
+    def shown(word: str) -> str:
+        name, value = split_setting(word.removeprefix("-o"))
+        if name != "proxycommand" or value.lower() == "none":
+            return word
+        return f"{'-o' if word.startswith('-o') else ''}ProxyCommand=..."
+
+    return list(map(shown, words))
+
+
+def without(words: Sequence[str], names: Collection[str]) -> tuple[str, ...]:
+    """Return ssh's arguments without some flags and lowercase settings. Raises UsageError."""
+    return tuple(
+        word
+        for flag, value in split_arguments(words)
+        if (split_setting(value)[0] if flag == "-o" else flag) not in names
+        for word in ((flag, value) if value else (flag,))
+    )
 
 
 def split_arguments(words: Sequence[str]) -> list[tuple[str, str]]:

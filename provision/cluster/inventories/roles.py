@@ -57,17 +57,29 @@ def _impossible(inventory: Inventory, name: str, groups: Collection[str]) -> Usa
 
 def refuse_promotion(store: ClusterStore, node: DeclaredNode) -> None:
     """Raise UsageError if the inventory declares a node as a worker."""
-    if not node.inventory or node.is_manager:
-        return
-    try:
-        inventory = source.of_cluster(store, node.inventory)
-    except source.LostInventory:
-        return
-    if node.name in inventory.groups_map().get(WORKERS, ()):
+    if not node.is_manager and _is_in_group(store, node, WORKERS):
         raise UsageError(
             f"{node.name} cannot become a manager, because {node.inventory} has it in {WORKERS}",
             hint=f"move it to {MANAGERS} and {CONSUL_SERVERS} there, and run `provision up`",
         )
+
+
+def refuse_demotion(store: ClusterStore, node: DeclaredNode) -> None:
+    """Raise UsageError if the inventory declares a node as a manager. `up` would promote it."""
+    if node.is_manager and _is_in_group(store, node, MANAGERS):
+        raise UsageError(
+            f"{node.name} cannot become a worker, because {node.inventory} has it in {MANAGERS}",
+            hint=f"move it to {WORKERS} and {CONSUL_CLIENTS} there, and run `provision up`",
+        )
+
+
+def _is_in_group(store: ClusterStore, node: DeclaredNode, group: str) -> bool:
+    if not node.inventory:
+        return False
+    try:
+        return node.name in source.of_cluster(store, node.inventory).groups_map().get(group, ())
+    except source.LostInventory:
+        return False
 
 
 def refuse_succession(

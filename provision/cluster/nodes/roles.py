@@ -9,7 +9,7 @@ from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
 from provision.cluster import consul_tls
 from provision.cluster.consul import departure as consul_departure
-from provision.cluster.inventories.roles import refuse_promotion
+from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion
 from provision.cluster.operation import Operation
 from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
@@ -44,9 +44,11 @@ def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
         force: continue even if the cluster loses its fault tolerance.
 
     Raises:
-        UsageError: the cluster would lose its quorum or its fault tolerance.
+        UsageError: the cluster would lose its quorum or its fault tolerance, or an inventory
+            declares the node as a manager.
         MachineError: a step failed. Run the same command again to continue.
     """
+    refuse_demotion(operation.cluster.store, operation.cluster.declaration.node(node.name))
     state = cluster_state(operation)
     for cost in state.require(node, f"demote {node.name}", force=force):
         operation.progress(cost)

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from provision.cluster.declaration import DeclaredNode
-from provision.cluster.inventories import names, passwords, roles, source
+from provision.cluster.inventories import names, passwords, roles, secrets, source
 from provision.errors import InventoryError, TemplateError, UsageError
 from provision.inventory import Host, Inventory
 from provision.runner.connections import resolver
@@ -49,6 +49,7 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
         error.host = name
         error.hint = error.hint or "define it in the inventory; facts are not known before a login"
         raise
+    _refuse_secret_arguments(inventory, host, variables)
     defaults = given.connection_defaults(path)
     target, become = _connection(name, variables, defaults)
     options = {
@@ -68,6 +69,20 @@ def _server(path: str, inventory: Inventory, host: Host) -> DeclaredNode:
         inventory=path,
         inventory_variables=names.recorded(inventory.variables(host)),
     )
+
+
+def _refuse_secret_arguments(
+    inventory: Inventory, host: Host, variables: Mapping[str, Any]
+) -> None:
+    arguments = {name: variables[name] for name in _ARGUMENTS if variables.get(name)}
+    extra = passwords.current().variables
+    if arguments and (found := secrets.from_vault(inventory, host, extra, arguments)):
+        raise UsageError(
+            f"{found[0]} uses a value from a vault, but a cluster stores SSH arguments unencrypted",
+            host=str(host.name),
+            hint="let the ProxyCommand read its secret from a file or from the environment, and "
+            "write the arguments unencrypted, in the inventory or in your SSH configuration",
+        )
 
 
 def _connection(

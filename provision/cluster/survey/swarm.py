@@ -109,8 +109,15 @@ def refuse(cluster: Cluster, survey: Survey) -> None:
             "give each swarm its own cluster with --cluster NAME, or move the services of one "
             "swarm to the other and let its servers leave",
         )
-    if swarm.is_new:
+    if swarm.is_new and not _has_silent_new_server(cluster, survey):
         _refuse_incomplete(swarm, survey)
+
+
+def _has_silent_new_server(cluster: Cluster, survey: Survey) -> bool:
+    """Return whether `up` fails for a server that may be a member under an unknown host name."""
+    silent = {node.name for node in cluster.declaration.servers} & survey.silent.keys()
+    state = cluster.store.read() if silent else None
+    return bool(silent - set(state.machines if state else ()))
 
 
 def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:

@@ -110,6 +110,10 @@ def _ssh(context: TaskContext, target: Target, on_node: bool) -> list[str]:
     is_same_login = port == target.port and not keys and args["set_remote_user"]
     if is_same_login and isinstance(context.run.sessions, SessionPool):
         first += context.run.sessions.shared_login(target)
+    if target.known_hosts and target.host_key_checking:
+        # The first value wins, so this excludes only a master that nothing has checked.
+        first += openssh.as_options("ControlPath=none")
+        first += openssh.pin_options(target, openssh.settings(target))
     # rsync names the user itself.
     target = replace(target, port=port, user=None, key_files=keys or target.key_files)
     return [target.ssh_executable, *first, *openssh.options(target)]

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from provision.errors import InventoryError, PlaybookError, did_you_mean
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.located import location_of
-from provision.runner.connections.ssh_arguments import split
+from provision.runner.connections.ssh_arguments import combine, split
 from provision.runner.keywords import as_bool
 from provision.runner.options import RunOptions
 from provision.transport.ssh_arguments import SshArguments, parse_words
@@ -182,7 +182,7 @@ def _ssh_arguments(variables: Mapping[str, Any], options: RunOptions) -> SshArgu
     texts = {
         name: variables.get(name) or options.connection_variables.get(name) for name in _ARGUMENTS
     }
-    return parse_words([word for name, text in texts.items() if text for word in split(text, name)])
+    return parse_words(combine(*(split(text or "", name) for name, text in texts.items())))
 
 
 def _ssh(

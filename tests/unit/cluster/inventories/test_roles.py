@@ -7,11 +7,14 @@ from typing import Any
 
 import pytest
 
+from provision.cluster import inventory_plan
 from provision.cluster.declaration import DeclaredNode
 from provision.cluster.inventories import roles
+from provision.cluster.nodes.roles import demote
 from provision.cluster.request import ClusterRequest
 from provision.cluster.survey import swarm
 from provision.errors import UsageError
+from provision.machines.store import ClusterStore
 from provision.resources import resource
 from tests.unit.cluster.inventories.project import Project
 
@@ -132,3 +135,55 @@ def test_hosts_that_are_not_nodes_are_named(project: Project) -> None:
     assert "ignoring laptop" in outside
     assert "not in the cluster: new" in pending
     assert "`provision node remove b`" in dropped
+
+
+def test_a_declared_manager_is_not_demoted(project: Project) -> None:
+    project.write("hosts.ini", HOSTS)
+    cluster = project.up("hosts.ini")
+    operation: Any = SimpleNamespace(cluster=cluster)
+    with pytest.raises(UsageError, match="c cannot become a worker"):
+        demote(operation, cluster.node("c"), force=True)
+    project.write("hosts.ini", "[swarm_workers]\nb\nc\n[swarm_managers]\na\n")
+    roles.refuse_demotion(project.open().store, cluster.declaration.node("c"))
+
+
+def test_up_asks_before_it_undoes_a_drain(project: Project) -> None:
+    project.write("hosts.ini", f"{HOSTS}[all:vars]\nswarm_availability=active\n")
+    cluster = project.up("hosts.ini")
+    assert project.questions() == {}
+    cluster.declaration = cluster.declaration.with_availability("a", "drain")
+    cluster.store = ClusterStore(project.workspace, "lab")
+    with cluster.store.lock():
+        cluster.save()
+    assert project.questions() == {
+        "a": "as the inventory says: swarm_availability: drain -> active"
+    }
+
+
+@pytest.mark.parametrize(
+    ("variable", "option", "change"),
+    [
+        ("swarm_autolock=false", {"autolock": True}, "swarm_autolock: true -> false"),
+        ("consul_enabled=true", {"has_consul": False}, "consul_enabled: false -> true"),
+        ("consul_secure=false", {"insecure_consul": False}, "consul_secure: true -> false"),
+    ],
+)
+def test_up_asks_before_it_undoes_an_option(
+    project: Project, variable: str, option: dict[str, bool], change: str
+) -> None:
+    project.write("hosts.ini", f"{HOSTS}[all:vars]\n{variable}\n")
+    project.up("hosts.ini")
+    assert project.questions(**option) == {}
+    project.up(**option)
+    assert project.questions(**option) == {}
+    assert project.questions() == dict.fromkeys("abc", f"as the inventory says: {change}")
+
+
+def test_a_drained_server_is_not_activated_by_its_adoption(project: Project) -> None:
+    project.write("hosts.ini", f"{HOSTS}[all:vars]\nswarm_availability=active\n")
+    row = {"ID": "1", "Spec": {"Availability": "drain"}}
+    schedule = SimpleNamespace(nodes=[row])
+    node = SimpleNamespace(is_new=True, swarm={"NodeID": "1"}, schedule=schedule)
+    survey: Any = SimpleNamespace(nodes={"a": node})
+    with pytest.raises(UsageError, match="a has the availability drain"):
+        inventory_plan.refuse(None, project.propose("hosts.ini"), survey)

@@ -134,3 +134,38 @@ def test_variables_for_ssh_override_the_general_ones() -> None:
     for_ssh = {"ansible_ssh_host": "b", "ansible_ssh_port": 2, "ansible_ssh_user": "bob"}
     target = connection({**general, **for_ssh}).target
     assert (target.address, target.port, target.user) == ("b", 2, "bob")
+
+
+PIN = "-o 'UserKnownHostsFile=\"/w/clusters/lab/known_hosts\"' -o StrictHostKeyChecking=yes"
+
+
+@pytest.mark.parametrize("inventory", [PIN, f"-F /dev/null {PIN}", f"{PIN} -o HostKeyAlias=a -J b"])
+@pytest.mark.parametrize(
+    "configured",
+    [
+        "-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null",
+        "-o StrictHostKeyChecking=no",
+        "-oUserKnownHostsFile=/dev/null",
+        "-o 'StrictHostKeyChecking accept-new' -o HostKeyAlias=other",
+        "-o ProxyJump=gate -F /config",
+        "-o 'ProxyCommand=nc %h %p' -o HostName=127.0.0.2",
+    ],
+)
+def test_ansible_cfg_does_not_change_the_way_to_a_clusters_machines(
+    inventory: str, configured: str
+) -> None:
+    variables = {"ansible_ssh_common_args": inventory}
+    options = RunOptions(connection_variables={"ansible_ssh_args": configured})
+    target = connection(variables, options=options).target
+    assert (target.known_hosts, target.host_key_checking) == ("/w/clusters/lab/known_hosts", True)
+    assert target == connection(variables).target
+
+
+def test_a_pin_leaves_the_other_configured_options() -> None:
+    configured = {"ansible_ssh_args": "-A -J gate -o StrictHostKeyChecking=no"}
+    options = RunOptions(connection_variables=configured)
+    target = connection({"ansible_ssh_common_args": PIN}, options=options).target
+    assert target.ssh_options == ("forwardagent yes",)
+    own = {"ansible_ssh_common_args": "-o UserKnownHostsFile=/k -o StrictHostKeyChecking=yes"}
+    target = connection(own, options=options).target
+    assert (target.known_hosts, target.jump_hosts) == ("/k", ("gate",))
