@@ -17,10 +17,12 @@ from tests.reference import commands, environment, pages
 ROOT = Path(__file__).parents[2]
 
 NOT_THIS_MACHINES_SETTINGS = {
-    "PROVISION_AUTHORIZED_KEY",  # provision sets these four for programs that it starts.
+    "PROVISION_AUTHORIZED_KEY",  # provision sets these for programs that it starts.
     "PROVISION_NAMESERVERS",
     "PROVISION_LOCKS",
     "PROVISION_SHAPE",
+    "PROVISION_ASKPASS_LOGIN",
+    "PROVISION_ASKPASS_ANSWER",
 }
 
 
