@@ -8,6 +8,7 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -16,6 +17,7 @@ from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls, docker_tls, versions
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
 from provision.terminal import clean, quantity
@@ -306,7 +308,8 @@ def status(workspace: Path, name: str) -> Status:
             rows = ask_nodes(view, rows)
             checks = _without_unformed(list(results), rows[0].unformed)
             needs_repair = any(check.findings and _is_repairable(check.name) for check in checks)
-            if needs_repair and (causes := network.find_blocked(view)):
+            declared = replace(view, variables=partial(declared_variables, cluster))
+            if needs_repair and (causes := network.find_blocked(declared)):
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
