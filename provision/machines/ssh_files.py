@@ -10,8 +10,8 @@ from pathlib import Path
 
 from provision import hostport
 from provision.machines.driver import Endpoint
-from provision.machines.ssh_login import LOGIN_SETTINGS, PINNED_ONLY, UserSsh, without
-from provision.transport.openssh import quoted
+from provision.machines.ssh_login import LOGIN_SETTINGS, PINNED_ONLY, UserSsh
+from provision.transport.openssh import quoted, without
 
 _HEADER = "# Written by provision. Do not edit: changes are overwritten.\n"
 

@@ -13,7 +13,7 @@ import shlex
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -35,7 +35,6 @@ TIMEOUT = 60
 _NO_LOGIN = 255
 _UNWANTED_FLAGS = tuple(f"-{letter}" for letter in "AEJMNOSWfqtvy")
 """Flags that would hide the log, skip the command or the key exchange, or override an option."""
-_PROXY_COMMAND = re.compile(r"(ProxyCommand)[=\s].*", re.IGNORECASE | re.DOTALL)
 _MARK = "provision-connection"
 _MARKED_LINE = re.compile(rf"{_MARK} ?(.*)\n")
 _SHOWN_KEY = re.compile(r"^debug1: Server host (?:key|certificate): (\S+) (SHA256:[\w+/]+)", re.M)
@@ -142,7 +141,7 @@ class UserSsh:
 
     def __str__(self) -> str:
         """Return the command with which the user can try the same login, without secrets."""
-        words = (_PROXY_COMMAND.sub(r"\1=...", word) for word in self._words() if word != "--")
+        words = (word for word in openssh.for_display(self._words()) if word != "--")
         return shlex.join(["ssh", *words])
 
     def settings(self) -> Settings:
@@ -283,7 +282,7 @@ class UserSsh:
     def _connecting_words(self) -> list[str]:
         """Return arguments that log in as the cluster's sessions will."""
         jumps = self.jump_hosts or "".join(self.values("-J", "proxyjump")[:1]).split(",")
-        kept = without(self.arguments, _UNWANTED_FLAGS)
+        kept = openssh.without(self.arguments, _UNWANTED_FLAGS)
         arguments = (*kept, *(("-o", "IdentitiesOnly=yes") if self.key_file else ()))
         words = dataclasses.replace(self, arguments=arguments, jump_hosts=())._words()
         if jumps[0].lower() in ("", "none"):
@@ -295,16 +294,6 @@ class UserSsh:
         config = next(reversed(self.values("-F")), None)
         target = Target(self.name, key_files=tuple(keys), ssh_config=config)
         return [f"-oProxyCommand={openssh.proxy_command(target, jumps)}", *words]
-
-
-def without(arguments: Sequence[str], names: Collection[str]) -> tuple[str, ...]:
-    """Return ssh's arguments without some flags and lowercase keywords. Raises UsageError."""
-    return tuple(
-        word
-        for flag, value in openssh.split_arguments(arguments)
-        if (openssh.split_setting(value)[0] if flag == "-o" else flag) not in names
-        for word in ((flag, value) if value else (flag,))
-    )
 
 
 def is_installed() -> bool:

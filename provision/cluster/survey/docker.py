@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_variables import HIDDEN, hide, vault_texts
 from provision.cluster.project_roles import copies_for
 from provision.cluster.survey import swarm
 from provision.cluster.survey.changes import Change
@@ -78,9 +79,13 @@ def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
             continue
         if node.is_new and (remarks := list(_adoption(node))):
             yield Change("adopt", node.name, f"its Docker: {'; '.join(remarks)}")
-        for row in _rows(node, "settings"):
+        rows = _rows(node, "settings")
+        secrets = vault_texts(cluster, node.name, "docker_") if rows else set()
+        for row in rows:
             match row:
                 case [str(name), old, new] if not name.startswith("tls") or not node.is_new:
+                    if HIDDEN in (hide(old, secrets), hide(new, secrets)) and secrets:
+                        old, new = (None if value is None else HIDDEN for value in (old, new))
                     details = clean(f"{name}: {_text(old)} -> {_text(new)}")
                     yield Change("configure", node.name, details, setting=name, old=old, new=new)
         if _needs_restart(cluster, node):

@@ -16,6 +16,8 @@ from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
 from provision.errors import Unreachable
 from provision.machines.driver import Endpoint
+from provision.machines.host_keys import pinned_attempt
+from provision.machines.ssh_login import UserSsh
 from provision.transport import login_errors, openssh, users_master
 from provision.transport.ssh_arguments import with_arguments
 from provision.transport.target import Target
@@ -103,6 +105,13 @@ def test_known_hosts_command_is_named_only_if_it_is_set(cluster: Cluster, home: 
     home.configure("KnownHostsCommand /bin/true")
     assert "KnownHostsCommand=none" in node_ssh.command(cluster, NODE)
     assert "KnownHostsCommand=none" in node_ssh.command(cluster, NODE, "-o", "ControlPath=/tunnel")
+
+
+def test_an_attempt_with_a_pin_ignores_known_hosts_command(cluster: Cluster, home: SshHome) -> None:
+    home.configure("KnownHostsCommand /bin/true")
+    start_master(home, '"$@"')  # This ssh prints its arguments.
+    attempt = pinned_attempt(UserSsh.of(NODE, cluster.endpoints[NODE]), [PINNED])
+    assert "-oKnownHostsCommand=none" in attempt.process.stdout
 
 
 def test_hints_do_not_show_a_proxy_command() -> None:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.node_variables import vault_texts
+from provision.cluster.survey import docker
 from provision.errors import UsageError
 from provision.inventory import Vault
 from tests.unit.cluster.inventories.project import Project
@@ -49,6 +52,24 @@ def test_other_ssh_arguments_are_stored(project: Project) -> None:
     set_proxy(project, "plain")
     options = project.propose("inv").declaration.node("a").options
     assert options["ssh-arguments"] == "-o 'ProxyCommand=false open'"
+
+
+def test_a_plan_hides_settings_from_a_vault(project: Project) -> None:
+    project.write("inv/host_vars/a.yml", "docker_daemon_options: {labels: ['k={{ in_file }}']}\n")
+    settings = [["labels", ["k=earlier"], ["k=hunter2"]], ["mtu", None, 1400]]
+    node = SimpleNamespace(
+        name="a",
+        engine="stopped",
+        is_new=False,
+        is_in_swarm=False,
+        services=None,
+        network={},
+        docker={"settings": settings},
+    )
+    survey: Any = SimpleNamespace(nodes={"a": node})
+    changes = list(docker.changes(project.up("inv"), survey))
+    assert [change.details for change in changes] == ["labels: *** -> ***", "mtu: not set -> 1400"]
+    assert "k=" not in repr(changes)
 
 
 def test_the_settings_from_a_vault_are_known(project: Project) -> None:
