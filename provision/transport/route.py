@@ -192,7 +192,8 @@ def _read_without_ssh(target: Target, address: str) -> dict[str, str]:
         f"{name} {value}" for name, value in (("port", target.port), ("user", target.user)) if value
     ]
     try:
-        options = SSHConfig.from_text("\n".join([*own, text])).lookup(address)
+        config = SSHConfig.from_text("\n".join([*own, text]))
+        options: dict[str, object] = dict(config.lookup(address))
     except (ConfigParseError, ValueError) as error:
         raise UsageError(
             f"cannot parse this file: {error}",

@@ -76,11 +76,12 @@ def _wait_until_connected(view: ClusterView, manager: Node, workload: Workload) 
             elapsed >= RETURN_TIMEOUT and not _all_ready(view, manager)
         )
         try:
-            tasks = workload.tasks(view, manager)
+            listed = workload.tasks(view, manager)
         except NoAnswer as error:  # The managers may be electing a leader.
             tasks, findings = None, [error.finding]
         else:
-            findings = [Finding(n.name, NO_TASK) for n in view.working if n.name not in tasks]
+            tasks = listed
+            findings = [Finding(n.name, NO_TASK) for n in view.working if n.name not in listed]
         duration = time.monotonic() - attempt_began
         slowest = max(slowest, duration)
         if tasks is not None and (is_last or not findings):
