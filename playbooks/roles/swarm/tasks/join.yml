@@ -20,6 +20,7 @@
     - swarm_status.state == 'inactive'
     - inventory_hostname in groups['swarm_managers']
 
+# The timeout of a join does not grow with the cluster. A second attempt continues a pending join.
 - name: Join the workers
   community.docker.docker_swarm:
     state: join
@@ -28,6 +29,11 @@
     data_path_addr: "{{ swarm_data_path_address or omit }}"
     join_token: "{{ swarm_tokens.swarm_facts.JoinTokens.Worker }}"
     remote_addrs: ["{{ swarm_join_address }}"]
+  throttle: 5
+  register: swarm_joined
+  until: swarm_joined is not failed or 'pending' not in swarm_joined.msg | default('')
+  retries: 1
+  delay: 1
   when:
     - swarm_status.state == 'inactive'
     - inventory_hostname not in groups['swarm_managers']
