@@ -68,6 +68,10 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool, disable: bool
     entries: list[_Entry] = []
     for _ in attempts(REMOVAL_TIMEOUT, 1):
         if not (entries := _remaining_entries(operation.view, server, node)):
+            # An existing server outlasts its removal, and may be added again.
+            is_kept = disable and operation.cluster.declaration.node(node.name).is_server
+            if is_reachable and is_kept and node.consul == "server":
+                forget_raft(operation, node)
             return
         for entry in entries:
             if entry.path:

@@ -109,7 +109,9 @@ def test_an_address_changes_before_the_server_joins_or_after_it_has_left(
         # The refusal of a later change names this way. All three servers are managers.
         cluster.wait_until_healthy()
         cluster.run("node", "remove", lab.servers[2].name, "--yes", "--force")
-        addresses = [*site.public[:2], private[2]]
+        # The lab has no routes between its networks, so the new address is in the same one.
+        addresses = [*site.public[:2], f"{site.public[2].rpartition('.')[0]}.113"]
+        lab.servers[2].run(f"ip address add {addresses[2]}/24 dev eth1")
         form(cluster, site.inventory(addresses), "--managers", "3", "--yes")
         assert swarm_addresses(lab) == addresses
 
