@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+from provision import grouping
 from provision.access.ports import PORTS
 from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.cluster import Cluster
@@ -49,7 +50,8 @@ def preflight(
         is_forming: whether Consul is still to be formed.
 
     Raises:
-        MachineError: a port that the cluster needs is blocked.
+        MachineError: a port that the cluster needs is blocked, or a node that has to join sends
+            from another address than it would advertise.
     """
     settings = variables[view.managers[0].name]
     view = replace(view, variables=variables.__getitem__)
@@ -63,6 +65,11 @@ def preflight(
         output.progress("", f"warning: {finding}")
     if measurement.is_broken and (is_forming or ("swarm" in parts and measurement.joining)):
         raise _blocked_error(view, measurement)
+    if findings := [f for f in network.other_sources(measurement) if f.node in measurement.joining]:
+        raise MachineError(
+            grouping.joined(findings),
+            hint="then run the same command again; --skip-network-check omits this check",
+        )
     if measurement.is_broken:
         for finding in network.blocked(view, measurement):
             output.progress("", f"warning: {finding}")

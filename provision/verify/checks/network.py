@@ -54,6 +54,24 @@ def blocked(view: ClusterView, measurement: Measurement) -> list[Finding]:
     return [*firewall_advice.blocked_ports(measurement), *(fix.finding() for fix in fixes)]
 
 
+def other_sources(measurement: Measurement) -> list[Finding]:
+    """Return a finding per node that sends overlay packets from another address than its own.
+
+    The kernel drops a VXLAN packet unless it comes from the address that Docker has for the sender.
+    """
+    findings = []
+    for name, (own, source, destination) in measurement.other_sources.items():
+        hint = (
+            f"add `src {own}` to its route that `ip route show match {destination}` prints, with "
+            "`ip route change` and in its network configuration"
+        )
+        if name in measurement.joining:
+            hint += f", or set its cluster_address to {source} and run `provision up`"
+        problem = f"advertises {own}, but sends from {source}"
+        findings.append(Finding(name, problem, "the other nodes drop its overlay packets", hint))
+    return findings
+
+
 @check("swarm.mtu", "the largest packets of every overlay network get through between the nodes")
 def mtu(view: ClusterView) -> Iterator[Finding]:
     """Check for lost packets. Those that arrive in fragments only cost some speed."""

@@ -112,7 +112,7 @@ def _ask(
 
 
 def _network_faults(view: ClusterView, findings: Sequence[Finding]) -> list[Finding]:
-    """Return the blocked ports or the narrow path behind findings. Waiting cures neither."""
+    """Return the faults of the network behind findings. Waiting does not cure them."""
     try:
         networks = network.overlay_networks(view)
     except NoAnswer:
@@ -125,6 +125,8 @@ def _network_faults(view: ClusterView, findings: Sequence[Finding]) -> list[Find
     measurement = measure(view, ports, mtu=mtu)
     if measurement.is_broken:
         return network.blocked(view, measurement)
+    if measurement.other_sources:
+        return network.other_sources(measurement)
     return network.oversized(measurement, networks) if network.oversized(measurement, own) else []
 
 

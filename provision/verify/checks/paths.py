@@ -58,6 +58,8 @@ class Measurement:
         blocked: the links on which nothing arrived, with the sender's error such as ``EPERM``.
         mtus: the largest MTU that an overlay network can have on each link.
         lossy: the links that lose larger packets, instead of carrying them in fragments.
+        other_sources: for each node whose overlay packets do not leave from the address that it
+            advertises: that address, the one that they have, and their destination.
         addresses: the IP addresses from which the nodes send.
         interfaces: the name and MTU of the interface that each node uses, by node name.
         joining: the names of the nodes that are in no swarm.
@@ -68,6 +70,7 @@ class Measurement:
     blocked: dict[Link, str] = field(default_factory=dict)
     mtus: dict[Link, int] = field(default_factory=dict)
     lossy: list[Link] = field(default_factory=list)
+    other_sources: dict[str, tuple[str, str, str]] = field(default_factory=dict)
     addresses: set[str] = field(default_factory=set)
     interfaces: dict[str, tuple[str, int]] = field(default_factory=dict)
     joining: set[str] = field(default_factory=set)
@@ -294,6 +297,8 @@ class _Run:
                 result.tried.append(test.link)
                 if test.size < 0:
                     result.blocked[test.link] = test.error
+                elif is_overlay(test.link.port):
+                    self._compare_source(test)
             elif test.link in result.blocked:
                 continue
             elif not test.may_fragment:
@@ -334,6 +339,13 @@ class _Run:
         if port == ESP or is_overlay(port):
             return _ip_and_port(answer.get("data_path"))[0] or address or node.address, port.number
         return address or node.address, (port.number == SWARM and number) or port.number
+
+    def _compare_source(self, test: _Test) -> None:
+        sender = test.link.sender
+        own, source = self._destination(sender, test.link.port)[0], _ip_and_port(test.source)[0]
+        # Behind NAT, the advertised address is on no interface, and the router sets it.
+        if own in self._watching[sender.name]["interfaces"] and source not in ("", own):
+            self._result.other_sources[sender.name] = (own, source, test.address)
 
     def _note_address(self, node: Node, text: str) -> None:
         if address := _ip_and_port(text)[0]:

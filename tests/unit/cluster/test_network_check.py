@@ -37,6 +37,16 @@ def test_a_blocked_port_stops_a_join_but_no_repair(nodes: FakeNetwork) -> None:
         run(nodes)
 
 
+def test_a_node_that_sends_from_another_address_does_not_join(nodes: FakeNetwork) -> None:
+    nodes.sources = {"n4": "10.0.0.44"}
+    nodes.joining = {node.name for node in nodes.nodes}
+    with pytest.raises(
+        MachineError, match=r"n4 advertises 10\.0\.0\.4, but sends from 10\.0\.0\.44"
+    ):
+        run(nodes)
+    assert run(nodes, "consul") == (0, [])
+
+
 def test_ports_that_the_command_does_not_need_stop_nothing(nodes: FakeNetwork) -> None:
     nodes.joining = {"n4"}
     nodes.is_blocked = lambda _, receiver, port: receiver == "n1" and port[:2] in ("83", "23")

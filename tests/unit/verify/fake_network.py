@@ -17,6 +17,7 @@ class FakeNetwork(FakeNodes):
         is_blocked: takes the names of the sender and the receiver, and a port such as "4789/udp".
         path_mtu: larger packets are lost, unless the interface has split them.
         losses: the number of rounds in which nothing arrives.
+        sources: the address from which a node sends, if it is not its own.
         sent: each test that was sent, as sender, receiver and port.
     """
 
@@ -32,6 +33,7 @@ class FakeNetwork(FakeNodes):
         self.is_blocked: Callable[[str, str, str], bool] = lambda sender, receiver, port: False
         self.path_mtu = self.interface_mtu = 1500
         self.losses = 0
+        self.sources: dict[str, str] = {}
         self.firewalls: list[list[str]] = [["ufw"]]
         self.joining: set[str] = set()
         self.unreachable: set[str] = set()
@@ -67,7 +69,8 @@ class FakeNetwork(FakeNodes):
                 if on_wire <= self.path_mtu:
                     whole = size if test["may_fragment"] else on_wire
                     arrived[test["number"]] = max(whole, arrived.get(test["number"], 0))
-        return [{"source": node.address, "route_mtu": self.interface_mtu} for _ in tests]
+        source = self.sources.get(node.name, node.address)
+        return [{"source": source, "route_mtu": self.interface_mtu} for _ in tests]
 
     def _arrivals(self, node: Node, token: str, stop: bool) -> Any:
         if stop:

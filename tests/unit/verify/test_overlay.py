@@ -111,6 +111,18 @@ def test_a_blocked_port_ends_the_wait() -> None:
     assert str(problem) == "n1 cannot reach n2 on UDP 4789"
 
 
+def test_another_source_address_ends_the_wait() -> None:
+    nodes = running_swarm(3, n2="silent")
+    nodes.sources = {"n2": "10.0.0.22"}
+    (finding,) = overlay.overlay.findings(nodes.view)
+    assert (finding.node, finding.problem) == (
+        "n2",
+        "advertises 10.0.0.2, but sends from 10.0.0.22",
+    )
+    assert "`src 10.0.0.2`" in finding.hint
+    assert "cluster_address" not in finding.hint
+
+
 def test_a_lost_large_answer_names_the_mtu() -> None:
     nodes = running_swarm(3, n2="small")
     nodes.path_mtu = 1400

@@ -112,7 +112,13 @@ def test_an_address_changes_before_the_server_joins_or_after_it_has_left(
         # The lab has no routes between its networks, so the new address is in the same one.
         addresses = [*site.public[:2], f"{site.public[2].rpartition('.')[0]}.113"]
         lab.servers[2].run(f"ip address add {addresses[2]}/24 dev eth1")
-        form(cluster, site.inventory(addresses), "--managers", "3", "--yes")
+        cluster.run("up", site.inventory(addresses), *PACKAGES, "--managers", "3", "--yes")
+        refusal = cluster.run("bootstrap", expect=None)
+        assert refusal.returncode
+        assert f"add `src {addresses[2]}` to its route" in refusal.stdout + refusal.stderr
+        subnet = f"{addresses[2].rpartition('.')[0]}.0/24"
+        lab.servers[2].run(f"ip route change {subnet} dev eth1 src {addresses[2]}")
+        form(cluster)
         assert swarm_addresses(lab) == addresses
 
 
