@@ -302,11 +302,15 @@ class Cluster:
 
     def complete(self, machine: Target) -> Target:
         """Add the password and the settings of a server's inventory to a target."""
+        if machine.name not in self.declaration.names:  # `up` is about to remove it.
+            return machine
         node = self.declaration.node(machine.name)
         return logins.complete(self.store, node, machine, self.variables)
 
     def become(self, name: str) -> Become:
         """Return how to become root on a machine, with the password if there is one."""
+        if name not in self.declaration.names:
+            return Become()
         user = self.endpoints[name].user if name in self.endpoints else ""
         return logins.become(self.store, self.declaration.node(name), user, self.variables)
 

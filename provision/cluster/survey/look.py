@@ -20,7 +20,6 @@ from provision.machines.composite import CompositeDriver
 from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.ssh_files import known_hosts_text
 from provision.transport.session import Sessions
-from provision.transport.target import Become
 
 SECTIONS = {
     "owner": owner,
@@ -138,14 +137,9 @@ def _view(
             name: target(name, endpoint, new_keys if name in new else cluster.store.known_hosts)
             for name, endpoint in endpoints.items()
         }
-        declared = set(cluster.declaration.names)  # A plan also asks the nodes that it removes.
-        targets |= {name: cluster.complete(targets[name]) for name in declared & targets.keys()}
+        targets = {name: cluster.complete(machine) for name, machine in targets.items()}
         nodes = [Node(name, e.cluster_address, "", "") for name, e in endpoints.items()]
-
-        def become(name: str) -> Become:
-            return cluster.become(name) if name in declared else Become()
-
-        yield ClusterView(nodes, AgentNodes(targets, sessions, become=become))
+        yield ClusterView(nodes, AgentNodes(targets, sessions, become=cluster.become))
 
 
 def _ask(

@@ -198,3 +198,12 @@ def test_a_workspace_path_can_contain_a_space() -> None:
     options = [*shlex.split(arguments), "-G", "anything"]
     completed = subprocess.run(["ssh", *options], capture_output=True, text=True, check=True)
     assert f"userknownhostsfile {known_hosts}" in completed.stdout.splitlines()
+
+
+def test_a_machine_that_up_is_about_to_remove_can_be_reached(tmp_path: Path) -> None:
+    endpoints = {f"lab-node-{n}": Endpoint("127.0.0.1", "root", port=n) for n in (1, 2)}
+    cluster = static_cluster(tmp_path, endpoints, Shape(nodes=2, managers=1))
+    targets = cluster.targets()
+    cluster.declaration = cluster.declaration.without("lab-node-2")
+    assert cluster.targets() == targets
+    assert cluster.become("lab-node-2") == cluster.become("lab-node-1")
