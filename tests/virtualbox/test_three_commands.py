@@ -27,6 +27,7 @@ driver_options: {login-timeout: "120"}
 @pytest.fixture(scope="module")
 def virtualbox(tmp_path_factory):
     with host(tmp_path_factory.mktemp("virtualbox")) as virtualbox:
+        virtualbox.publish_image()
         (virtualbox.folder / "provision.yaml").write_text(SETTINGS)
         yield virtualbox
 

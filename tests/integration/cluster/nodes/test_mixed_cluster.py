@@ -182,6 +182,7 @@ def test_a_lost_quorum_is_recovered_only_after_confirmation(cluster: CommandLine
     assert f"removed from the swarm: {cluster.node(2)}, {cluster.node(3)}" in output
 
 
+@pytest.mark.long
 def test_a_returning_manager_of_an_old_swarm_must_be_recovered(cluster: CommandLine) -> None:
     cluster.run("machine", "start", cluster.node(3))
     refused = cluster.run("bootstrap", "swarm", expect=2, timeout=900)
@@ -194,6 +195,7 @@ def test_a_returning_manager_of_an_old_swarm_must_be_recovered(cluster: CommandL
     wait_for_service(cluster, 1)
 
 
+@pytest.mark.long
 def test_a_backup_is_restored_on_another_node(cluster: CommandLine) -> None:
     password, file = cluster.folder / "password", cluster.folder / "kept.backup"
     for number in (1, 2, 3):

@@ -163,15 +163,19 @@ def write_boot_loader(disk: Path, grub: Path) -> None:
         file.write(core)
 
 
-@contextlib.contextmanager
-def mirror(folder: Path) -> Iterator[str]:
-    """Serve the image and its checksum on the loopback interface, and yield the mirror's URL."""
+def publish(folder: Path) -> None:
+    """Put the image and its checksum into a mirror's folder. Building the image takes minutes."""
     latest = folder / "bookworm" / "latest"
     latest.mkdir(parents=True)
     (latest / NAME).symlink_to(image())
     with (latest / NAME).open("rb") as file:
         digest = hashlib.file_digest(file, "sha512").hexdigest()
     (latest / "SHA512SUMS").write_text(f"{digest}  {NAME}\n")
+
+
+@contextlib.contextmanager
+def mirror(folder: Path) -> Iterator[str]:
+    """Serve a folder on the loopback interface, and yield its URL."""
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=str(folder))
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()

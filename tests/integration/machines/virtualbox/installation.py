@@ -19,7 +19,7 @@ from provision.machines.docker.node_image import NodeImages
 from provision.machines.places import cache_directory
 from tests.integration import command_line
 
-from .debian_image import mirror, mmdebstrap, run, work_folder
+from .debian_image import mirror, mmdebstrap, publish, run, work_folder
 
 
 def programs() -> Path:
@@ -68,13 +68,17 @@ class Host:
         assert result.returncode == 0, result.stderr
         return result.stdout
 
+    def publish_image(self) -> None:
+        """Let the host download Debian's image."""
+        publish(self.folder / "mirror")
+
     def machines(self) -> list[str]:
         return re.findall(r'^"(.+)"', self.manage("list", "vms"), re.M)
 
 
 @contextlib.contextmanager
 def host(folder: Path) -> Iterator[Host]:
-    """Yield a host without boxes that can download Debian's image, and clean up afterwards."""
+    """Yield a host without boxes, and clean up afterwards."""
     manage = folder / "bin" / "VBoxManage"
     manage.parent.mkdir(parents=True)
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("vboxmanage.py"))]

@@ -96,6 +96,7 @@ def test_a_box_file_is_imported_and_errors_of_virtualbox_are_explained(
 
 @pytest.mark.long
 def test_up_boots_debians_image_after_it_was_killed_during_the_conversion(virtualbox):
+    virtualbox.publish_image()
     with subprocess.Popen(
         [sys.executable, "-m", "provision", *UP],
         cwd=virtualbox.folder,
