@@ -192,7 +192,6 @@ def test_a_plan_changes_nothing(lab: CommandLine) -> None:
     assert "nothing would change" in lab.run("plan").stdout
 
 
-@pytest.mark.long
 def test_a_rolling_restart_of_engines_keeps_services_running(lab: CommandLine) -> None:
     service = f"docker service create -q --name steady --replicas 2 {OPTIONS}"
     command = f"sleep {random.randrange(10**8, 10**9)}"  # no other process has this command
