@@ -148,6 +148,7 @@ def test_only_prometheus_can_read_metrics_and_its_token(lab: CommandLine) -> Non
     assert token not in lab.on(1, "ps -eo args; journalctl --no-pager -u metrics-gate")
 
 
+@pytest.mark.long
 def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     lab.on(2, "systemctl stop consul")
     lab.run("machine", "stop", lab.node(3))
@@ -163,6 +164,7 @@ def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     assert eventually(lambda: not expected & firing_alerts(lab)), firing_alerts(lab)
 
 
+@pytest.mark.long
 def test_prometheus_moves_to_another_node(lab: CommandLine) -> None:
     lab.run("monitoring", "install", "2", timeout=900)
     assert status(lab)["prometheus"] == lab.node(2)
