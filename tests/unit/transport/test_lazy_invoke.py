@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -29,6 +30,7 @@ def test_without_ssh_only_match_exec_loads_invoke(
 ) -> None:
     config = tmp_path / "config"
     config.write_text(f"{section}\n  Port 2222\n")
+    (tmp_path / "bash").symlink_to(shutil.which("bash"))  # Invoke 3 looks for it in PATH.
     command = [sys.executable, "-c", ROUTES, str(config)]
     result = subprocess.run(
         command, input="", env={"PATH": str(tmp_path)}, capture_output=True, text=True
