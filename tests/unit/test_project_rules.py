@@ -74,6 +74,7 @@ def test_every_dependency_is_locked_with_hashes(lock: str, extras: tuple[str, ..
 MAY_CREATE_TEMPLATES = {
     "cli/run.py",  # arguments of the module
     "cli/variables.py",  # -e
+    "cluster/inventories/secrets.py",  # a constant that cannot be decrypted
     "runner/actions/template.py",
     "runner/variables/vars_prompt.py",
     "inventory/ini_format.py",
