@@ -10,6 +10,8 @@ from provision.agent import process
 from provision.agent.incoming import IncomingContent
 from provision.agent.spec import TRUE_WORDS
 
+UNSUPPORTED = "_unsupported"
+"""The key that marks the result of a module that raised `Unsupported`."""
 _UNSAFE_WRITES = "ANSIBLE_UNSAFE_WRITES"
 
 
@@ -25,6 +27,19 @@ class ModuleFailed(Exception):
         super().__init__(message)
         self.message = message
         self.result = result
+
+
+class Unsupported(ModuleFailed):
+    """The task is valid for Ansible's module, but needs something that this module lacks.
+
+    Raise it before anything changes. If Ansible's module is installed, it then runs the task.
+
+    Parameters:
+        message: becomes the result's ``msg`` if Ansible's module is not installed.
+    """
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, **{UNSUPPORTED: True})
 
 
 class Completed(NamedTuple):
