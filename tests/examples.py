@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from hypothesis import settings
+from hypothesis.internal.conjecture import engine, providers
 
 DEFAULT = 100
 PROFILES = {"project": DEFAULT, "fast": DEFAULT // 10, "thorough": 20 * DEFAULT}
@@ -22,6 +23,12 @@ def register_profiles() -> None:
         # Tests have no deadline, because they also run on slow and busy machines.
         settings.register_profile(name, deadline=None, max_examples=number)
     settings.load_profile("project")
+    # Examples on nodes are slow, and the default limit is as long as the timeout of a test.
+    engine.MAX_SHRINKING_SECONDS = 20
+    # Hypothesis also draws the constants of all imported files. The examples of a seeded test would
+    # then depend on the tests that ran before it.
+    assert hasattr(providers, "_get_local_constants")
+    providers._get_local_constants = providers.Constants
 
 
 def examples(number: int, **options: Any) -> settings:

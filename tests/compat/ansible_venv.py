@@ -21,6 +21,10 @@ REQUIREMENTS = (
     "passlib",
     "jmespath",
     "netaddr",
+    # The differential tests copy these to nodes, for the modules of Docker and Consul.
+    "docker",
+    "jsondiff",
+    "py-consul",
 )
 
 

@@ -15,6 +15,7 @@ from provision.templating.filters import FILTERS
 from provision.templating.lookups import LOOKUPS
 from provision.templating.tests import TESTS
 from tests.compat.case import all_cases
+from tests.differential.differences import all_differences
 from tests.reference import commands, environment, project_file
 from tests.reference.markdown import NOTE, replace_table, table
 from tests.soak import results
@@ -154,9 +155,11 @@ def _names(plugins: Mapping[str, Any]) -> str:
 
 def _with_differences(page: str) -> str:
     differences = ((case.differs, f"`{case.name}`") for case in all_cases() if case.differs)
-    return replace_table(
+    page = replace_table(
         page, "differences", ("what differs, and why", "the case that shows it"), differences
     )
+    of_modules = sorted((found.subject, found.text) for found in all_differences())
+    return replace_table(page, "modules", ("where", "what differs, and why"), of_modules)
 
 
 def _with_settings(page: str) -> str:

@@ -14,6 +14,7 @@ import pytest
 
 from provision.transport.pool import SessionPool
 from provision.transport.session import Request
+from tests.differential.machine import Machine, node_machine
 from tests.integration.conftest import START_DOCKER, image_with_docker
 from tests.integration.online.docker_packages import install_docker
 
@@ -68,3 +69,10 @@ def docker_nodes(node_factory: Callable[..., Sequence[Any]], call: Call) -> Sequ
 def docker_node(request: pytest.FixtureRequest, docker_nodes: Sequence[Any]) -> Any:
     """Provide a node with the old Engine, then one with the recent Engine."""
     return docker_nodes[request.param]
+
+
+@pytest.fixture(scope="session")
+def machine(docker_nodes: Sequence[Any]) -> Iterator[Machine]:
+    """Provide provision's modules and the reference's on the first node."""
+    with node_machine(docker_nodes[0]) as machine:
+        yield machine

@@ -10,6 +10,7 @@ import pytest
 
 from provision.transport.pool import SessionPool
 from provision.transport.session import Request
+from tests.differential.machine import Machine, node_machine
 
 Call = Callable[..., dict[str, Any]]
 
@@ -30,3 +31,10 @@ def call(node: Any) -> Iterator[Call]:
             return sessions.get(node.target).call(request).result
 
         yield call
+
+
+@pytest.fixture(scope="session")
+def machine(node: Any) -> Iterator[Machine]:
+    """Provide provision's modules and the reference's on the node."""
+    with node_machine(node) as machine:
+        yield machine
