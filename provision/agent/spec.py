@@ -6,14 +6,25 @@ suggestions for typos, censoring of secrets, and type conversion on the node.
 
 from __future__ import annotations
 
-import json
+import contextlib
 import os
-from typing import Any, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, Union
 
-from provision.agent.protocol import date_as_text
+from provision.agent import conversion
 
-TRUE_WORDS = frozenset({"y", "yes", "on", "1", "true", "t"})
-FALSE_WORDS = frozenset({"n", "no", "off", "0", "false", "f"})
+TRUE_WORDS = conversion.TRUE_WORDS
+FALSE_WORDS = conversion.FALSE_WORDS
+
+Groups = Tuple[Tuple[str, ...], ...]
+RequiredIf = Tuple[Tuple[Any, ...], ...]
+RequiredBy = Tuple[Tuple[str, Tuple[str, ...]], ...]
+
+_CONVERSIONS: Dict[str, Callable[[Any], Any]] = {
+    "bool": conversion.to_bool,
+    "int": conversion.to_int,
+    "float": conversion.to_float,
+    "dict": conversion.to_dict,
+}
 
 
 class ArgumentError(Exception):
@@ -23,15 +34,21 @@ class ArgumentError(Exception):
         message: one sentence naming the parameter and the value.
         param: the name of the invalid parameter, if there is one.
         hint: how to fix it.
+        unsupported: the parameter or choice is unknown or refused, so Ansible's module may have it.
     """
 
     def __init__(
-        self, message: str, param: Optional[str] = None, hint: Optional[str] = None
+        self,
+        message: str,
+        param: Optional[str] = None,
+        hint: Optional[str] = None,
+        unsupported: bool = False,
     ) -> None:
         super().__init__(message)
         self.message = message
         self.param = param
         self.hint = hint
+        self.unsupported = unsupported
 
 
 # Dataclasses would import inspect, ast and dis, which takes a fifth of an agent's start time.
@@ -47,6 +64,9 @@ class Param(NamedTuple):
         options: the parameters of a dict, or of a list's dicts.
         secret: the value never appears in output, logs or diffs.
         keep_empty: convert an empty string to ``[""]`` instead of an empty list.
+        structure: what a list or dict becomes in a str parameter: ``python`` (its notation, as in
+            Ansible), ``json``, or ``keep`` if the module converts it itself.
+        required_one_of: this and the next fields relate the ``options``, as those of `Spec` do.
     """
 
     name: str
@@ -60,6 +80,12 @@ class Param(NamedTuple):
     options: Tuple["Param", ...] = ()
     secret: bool = False
     keep_empty: bool = False
+    structure: str = "python"
+    required_one_of: Groups = ()
+    required_together: Groups = ()
+    mutually_exclusive: Groups = ()
+    required_if: RequiredIf = ()
+    required_by: RequiredBy = ()
 
 
 class Spec(NamedTuple):
@@ -73,7 +99,9 @@ class Spec(NamedTuple):
         check_mode: whether it can report changes without making them. If not, check mode skips it.
         diff: whether it can return ``diff``.
         returns: the result's keys besides ``changed``, name -> description.
-        required_if: (param, value, other params) triples.
+        required_if: (param, value, other params) triples. With True as a fourth element, one of
+            the others is enough.
+        required_by: (param, the other params that it needs) pairs.
         refused: Ansible's parameters that are not supported, and what to do instead.
     """
 
@@ -85,13 +113,14 @@ class Spec(NamedTuple):
     check_mode: bool = True
     diff: bool = False
     returns: Tuple[Tuple[str, str], ...] = ()
-    required_one_of: Tuple[Tuple[str, ...], ...] = ()
-    required_together: Tuple[Tuple[str, ...], ...] = ()
-    mutually_exclusive: Tuple[Tuple[str, ...], ...] = ()
-    required_if: Tuple[Tuple[str, Any, Tuple[str, ...]], ...] = ()
+    required_one_of: Groups = ()
+    required_together: Groups = ()
+    mutually_exclusive: Groups = ()
+    required_if: RequiredIf = ()
     aliases: Tuple[str, ...] = ()
     refused: Tuple[Tuple[str, str], ...] = ()
     source: str = ""
+    required_by: RequiredBy = ()
 
     @property
     def fqcn(self) -> str:
@@ -114,17 +143,10 @@ class Spec(NamedTuple):
         unknown_yet = is_template or (lambda value: False)
         for name, why in self.refused:
             if args.get(name) not in (None, False):
-                raise ArgumentError(f"{self.name}: parameter '{name}' is not supported", name, why)
-        explicit_args = _canonical(self.name, self.params, self._without_refused(args))
-        validated_args = _coerce_all(self.name, self.params, explicit_args, unknown_yet, on_node)
-        if on_node:
-            # The controller has also sent the defaults, which the user did not set.
-            defaults = {param.name: param.default for param in self.params}
-            explicit_args = {
-                name: value for name, value in explicit_args.items() if value != defaults[name]
-            }
-        self._check_relations(explicit_args, unknown_yet)
-        return validated_args
+                message = f"{self.name}: parameter '{name}' is not supported"
+                raise ArgumentError(message, name, why, unsupported=True)
+        args = self._without_refused(args)
+        return _validate(self.name, self, self.params, args, unknown_yet, on_node)
 
     def _without_refused(self, args: Mapping[str, Any]) -> Mapping[str, Any]:
         # An unsupported parameter is harmless if it is false or None.
@@ -135,35 +157,66 @@ class Spec(NamedTuple):
         """Return the values of secret parameters, which must never be shown."""
         return [str(v) for v in _secret_values(self.params, args) if v not in (None, "")]
 
-    def _check_relations(self, args: Mapping[str, Any], unknown_yet: Any) -> None:
-        set_names = {name for name, value in args.items() if value is not None}
-        for names in self.required_one_of:
-            if not set_names.intersection(names):
-                raise ArgumentError(
-                    f"{self.name}: one of the following is required: {', '.join(names)}"
-                )
-        # A value that is not known yet may turn out to be omitted.
-        definite_names = {name for name in set_names if not unknown_yet(args[name])}
-        for names in self.mutually_exclusive:
-            conflicting = [name for name in names if name in definite_names]
-            if len(conflicting) > 1:
-                raise ArgumentError(
-                    f"{self.name}: parameters are mutually exclusive: {'|'.join(conflicting)}",
-                    conflicting[1],
-                )
-        for names in self.required_together:
-            if definite_names.intersection(names) and not set_names.issuperset(names):
-                raise ArgumentError(
-                    f"{self.name}: parameters are required together: {', '.join(names)}"
-                )
-        defaults = {p.name: p.default for p in self.params}
-        for name, value, needed in self.required_if:
-            actual = args.get(name, defaults.get(name))
-            missing = [n for n in needed if n not in set_names]
-            if actual == value and missing:
-                raise ArgumentError(
-                    f"{self.name}: {name} is {value!r} but these are missing: {', '.join(missing)}"
-                )
+
+def _validate(
+    where: str,
+    owner: Union[Spec, Param],
+    params: Tuple[Param, ...],
+    args: Mapping[str, Any],
+    unknown_yet: Any,
+    on_node: bool,
+) -> Dict[str, Any]:
+    """Validate the arguments of a module, or the options of one of its parameters."""
+    explicit_args = _canonical(where, params, args)
+    validated_args = _coerce_all(where, params, explicit_args, unknown_yet, on_node)
+    # A value that is not known yet may turn out to be omitted.
+    definite_names = {name for name, value in explicit_args.items() if not unknown_yet(value)}
+    for names in owner.mutually_exclusive:
+        conflicting = [name for name in names if name in definite_names]
+        if on_node and len(conflicting) > 1:
+            # The controller has also sent the defaults, which the user did not set.
+            defaults = _coerce_all(
+                where, [p for p in params if not p.required], {}, unknown_yet, False
+            )
+            conflicting = [n for n in conflicting if explicit_args[n] != defaults.get(n)]
+        if len(conflicting) > 1:
+            raise ArgumentError(
+                f"{where}: parameters are mutually exclusive: {'|'.join(conflicting)}",
+                conflicting[1],
+            )
+    _check_requirements(where, owner, validated_args, unknown_yet)
+    return validated_args
+
+
+def _check_requirements(
+    where: str, owner: Union[Spec, Param], args: Mapping[str, Any], unknown_yet: Any
+) -> None:
+    """Check which parameters need others. ``args`` are converted, and include the defaults."""
+
+    def missing(names: Iterable[str]) -> List[str]:
+        return [name for name in names if args.get(name) is None]
+
+    def is_definite(name: str) -> bool:
+        return args.get(name) is not None and not unknown_yet(args[name])
+
+    for names in owner.required_one_of:
+        if len(missing(names)) == len(names):
+            raise ArgumentError(f"{where}: one of the following is required: {', '.join(names)}")
+    for names in owner.required_together:
+        if missing(names) and any(map(is_definite, names)):
+            raise ArgumentError(f"{where}: parameters are required together: {', '.join(names)}")
+    for name, value, needed, *more in owner.required_if:
+        one_is_enough = any(more)
+        if args.get(name) == value and len(missing(needed)) >= (
+            len(needed) if one_is_enough else 1
+        ):
+            problem = "one of these is required" if one_is_enough else "these are missing"
+            raise ArgumentError(
+                f"{where}: {name} is {value!r} but {problem}: {', '.join(missing(needed))}"
+            )
+    for name, needed in owner.required_by:
+        if missing(needed) and is_definite(name):
+            raise ArgumentError(f"{where}: {name} requires: {', '.join(missing(needed))}", name)
 
 
 def _is_abbreviation(short: str, word: str) -> bool:
@@ -187,8 +240,7 @@ def _canonical(where: str, params: Iterable[Param], args: Mapping[str, Any]) -> 
         names[param.name] = param.name
         for alias in param.aliases:
             names[alias] = param.name
-    canonical_args: Dict[str, Any] = {}
-    for key, value in args.items():
+    for key in args:
         if key not in names:
             suggestions = _closest(str(key), list(names))
             raise ArgumentError(
@@ -197,9 +249,10 @@ def _canonical(where: str, params: Iterable[Param], args: Mapping[str, Any]) -> 
                 f"did you mean '{suggestions[0]}'?"
                 if suggestions
                 else f"supported: {', '.join(sorted(set(names.values()))) or 'none'}",
+                unsupported=True,
             )
-        canonical_args[names[key]] = value
-    return canonical_args
+    # As in Ansible, an alias overrides the name and the aliases before it.
+    return {name: args[key] for key, name in names.items() if args.get(key) is not None}
 
 
 def _unsupported(where: str, key: str) -> str:
@@ -234,89 +287,65 @@ def _coerce_all(
 def _coerce(
     where: str, param: Param, kind: str, value: Any, unknown_yet: Any, on_node: bool
 ) -> Any:
-    place = f"{where}: {param.name}"
     if kind == "list":
-        items = [""] if param.keep_empty and value == "" else _to_list(value)
-        element = param.elements or ("dict" if param.options else "raw")
-        return [
-            item
-            if unknown_yet(item)
-            else _coerce(where, param, element, item, unknown_yet, on_node)
-            for item in items
-        ]
-    if kind == "dict":
-        if isinstance(value, str):
-            value = _dict_from_text(place, param, value)
-        if not isinstance(value, dict):
-            raise _type_error(place, param, "a dictionary", value)
-        if not param.options:
-            return value
-        nested_args = _canonical(place, param.options, value)
-        return _coerce_all(place, param.options, nested_args, unknown_yet, on_node)
-    value = _coerce_scalar(place, param, kind, value, on_node)
+        return _coerce_list(where, param, value, unknown_yet, on_node)
+    place = f"{where}: {param.name}"
+    value = _convert(place, param, kind, value)
+    if kind == "dict" and param.options:
+        return _validate(place, param, param.options, value, unknown_yet, on_node)
+    if kind == "path" and on_node:
+        value = os.path.expanduser(os.path.expandvars(value))
     if param.choices and value not in param.choices:
-        suggestions = _closest(str(value), [str(c) for c in param.choices])
-        value_text = "(secret)" if param.secret else repr(value)
-        raise ArgumentError(
-            f"{place}: {value_text} is not one of: {', '.join(str(c) for c in param.choices)}",
-            param.name,
-            f"did you mean '{suggestions[0]}'?" if suggestions else None,
-        )
+        return _choice_for(place, param, value)
     return value
 
 
-def _coerce_scalar(place: str, param: Param, kind: str, value: Any, on_node: bool) -> Any:
-    if kind == "raw":
+def _coerce_list(
+    where: str, param: Param, value: Any, unknown_yet: Any, on_node: bool
+) -> List[Any]:
+    element = param.elements or ("dict" if param.options else "raw")
+    if isinstance(value, dict) and element not in ("dict", "raw"):
+        raise _type_error(f"{where}: {param.name}", param, "a list", value)
+    items = [""] if param.keep_empty and value == "" else conversion.to_list(value)
+    return [
+        item if unknown_yet(item) else _coerce(where, param, element, item, unknown_yet, on_node)
+        for item in items
+    ]
+
+
+def _convert(place: str, param: Param, kind: str, value: Any) -> Any:
+    if kind == "raw" or (param.structure == "keep" and isinstance(value, (dict, list))):
         return value
-    if kind == "bool":
-        if isinstance(value, bool):
-            return value
-        word = str(value).strip().lower()
-        if word in TRUE_WORDS:
-            return True
-        if word in FALSE_WORDS:
-            return False
-        raise _type_error(place, param, "a boolean", value)
-    if kind in ("int", "float"):
-        if isinstance(value, bool):
-            raise _type_error(place, param, "a number", value)
-        try:
-            return int(str(value), 10) if kind == "int" else float(value)
-        except (TypeError, ValueError):
-            raise _type_error(place, param, "a number", value) from None
-    if isinstance(value, (dict, list)):
-        # As in Ansible, a structure becomes JSON if a string is expected, as for copy's content.
-        value = json.dumps(value, default=date_as_text)
-    text = str(value)
-    if kind == "path" and on_node:
-        text = os.path.expanduser(os.path.expandvars(text))
-    return text
+    convert = _CONVERSIONS.get(kind, conversion.to_text)
+    try:
+        return conversion.to_json(value) if param.structure == "json" else convert(value)
+    except ValueError as error:
+        raise _type_error(place, param, str(error), value) from None
 
 
-def _to_list(value: Any) -> List[Any]:
-    if isinstance(value, (list, tuple)):
-        return list(value)
-    if isinstance(value, str):
-        return [part.strip() for part in value.split(",")] if value else []
-    return [value]
-
-
-def _dict_from_text(place: str, param: Param, text: str) -> Any:
-    stripped = text.strip()
-    if stripped.startswith("{"):
-        try:
-            return json.loads(stripped)
-        except ValueError:
-            raise _type_error(place, param, "a dictionary", text) from None
-    pairs = [part.split("=", 1) for part in stripped.split(",") if part.strip()]
-    if not pairs or any(len(pair) != 2 for pair in pairs):
-        raise _type_error(place, param, "a dictionary", text)
-    return {key.strip(): value.strip() for key, value in pairs}
+def _choice_for(place: str, param: Param, value: Any) -> Any:
+    """Return the choice, such as "yes", that YAML has turned into a boolean. Raise for others."""
+    if value in ("True", "False"):
+        words = TRUE_WORDS if value == "True" else FALSE_WORDS
+        candidates = [choice for choice in param.choices if choice in words]
+        if len(candidates) == 1:
+            return candidates[0]
+    suggestions = [] if param.secret else _closest(str(value), [str(c) for c in param.choices])
+    value_text = "(secret)" if param.secret else repr(value)
+    raise ArgumentError(
+        f"{place}: {value_text} is not one of: {', '.join(str(c) for c in param.choices)}",
+        param.name,
+        f"did you mean '{suggestions[0]}'?" if suggestions else None,
+        unsupported=True,
+    )
 
 
 def _type_error(place: str, param: Param, expected_type: str, value: Any) -> ArgumentError:
-    value_text = "the value" if param.secret else repr(value)
-    return ArgumentError(f"{place}: {value_text} is not {expected_type}", param.name)
+    has_secret = param.secret or any(option.secret for option in param.options)
+    value_text = "the value" if has_secret else repr(value)
+    is_text_for_dict = expected_type == "a dictionary" and isinstance(value, str)
+    hint = 'write a mapping, or pairs such as a=1 b="two words"' if is_text_for_dict else None
+    return ArgumentError(f"{place}: {value_text} is not {expected_type}", param.name, hint)
 
 
 def _secret_values(params: Iterable[Param], args: Mapping[str, Any]) -> Iterable[Any]:
@@ -325,7 +354,10 @@ def _secret_values(params: Iterable[Param], args: Mapping[str, Any]) -> Iterable
             value = args.get(name)
             if value is None:
                 continue
-            if param.secret:
+            if param.secret and param.structure == "keep" and isinstance(value, (dict, list)):
+                with contextlib.suppress(ValueError):  # such a value never reaches the module
+                    yield from (conversion.to_json(value), conversion.to_text(value))
+            elif param.secret:
                 yield from value if isinstance(value, list) else [value]
             elif param.options:
                 for entry in value if isinstance(value, list) else [value]:

@@ -48,7 +48,12 @@ SPEC = Spec(
         ({"labels": "a=1,b=2"}, "labels", {"a": "1", "b": "2"}),
         ({"labels": '{"a": 1}'}, "labels", {"a": 1}),
         ({"ports": {"port": "80"}}, "ports", [{"port": 80, "key": None}]),
-        ({"name": {"a": 1}}, "name", '{"a": 1}'),
+        ({"name": {"a": True}}, "name", "{'a': True}"),
+        ({"count": 3122.0}, "count", 3122),
+        ({"labels": "app=shop tier=db"}, "labels", {"app": "shop", "tier": "db"}),
+        ({"labels": "t=tmpfs o='size=1m,uid=1'"}, "labels", {"t": "tmpfs", "o": "size=1m,uid=1"}),
+        ({"labels": "{'a': True}"}, "labels", {"a": True}),
+        ({"labels": "title=My shop, a = 1"}, "labels", {"title": "My shop", "a": "1"}),
     ],
 )
 def test_values_are_converted_to_their_types(
@@ -68,6 +73,10 @@ def test_values_are_converted_to_their_types(
         ({"name": "x", "count": True}, "is not a number"),
         ({"name": "x", "enabled": "maybe"}, "is not a boolean"),
         ({"name": "x", "labels": "oops"}, "is not a dictionary"),
+        ({"name": "x", "labels": "label!=keep until=0s oops"}, "is not a dictionary"),
+        ({"name": "x", "count": "1e999999999"}, "is not a whole number"),
+        ({"name": "x", "tags": {"a": 1}}, "is not a list"),
+        ({"name": "x", "count": 1.5}, "is not a whole number"),
         ({"name": "x", "count": 1, "ratio": 2}, "mutually exclusive"),
         ({"name": "x", "state": "absent"}, "missing: count"),
         ({"name": "x", "ports": [{}]}, "missing required arguments: port"),
@@ -136,3 +145,30 @@ def test_the_error_for_a_refused_parameter_contains_the_reason() -> None:
         spec.validate({"build": {"path": "."}})
     assert caught.value.hint == "build it elsewhere"
     assert spec.validate({"build": None}) == {}
+    assert caught.value.unsupported
+
+
+@pytest.mark.parametrize(
+    ("args", "unsupported"),
+    [
+        ({"new": 1}, True),
+        ({"state": "new"}, True),
+        ({"count": "x"}, False),
+        ({"name": None}, False),
+    ],
+)
+def test_errors_tell_whether_another_module_may_accept_the_arguments(
+    args: dict[str, Any], unsupported: bool
+) -> None:
+    with pytest.raises(ArgumentError) as caught:
+        SPEC.validate({"name": "x", **args})
+    assert caught.value.unsupported is unsupported
+
+
+def test_a_parameter_chooses_what_a_structure_becomes() -> None:
+    params = (Param("a", structure="json"), Param("b", structure="keep", secret=True))
+    spec = Spec("m", "", params=params)
+    args = spec.validate({"a": [True], "b": [True]})
+    assert args == spec.validate(args, on_node=True) == {"a": "[true]", "b": [True]}
+    assert spec.secrets(args) == ["[true]", "[True]"]
+    assert spec.validate({"a": True, "b": 1}) == {"a": "True", "b": "1"}
