@@ -9,6 +9,7 @@ import lzma
 import os
 import shutil
 import stat
+import struct
 import tarfile
 import time
 import zipfile
@@ -28,7 +29,7 @@ from typing import (
 )
 
 from provision.agent import files, safe_path
-from provision.agent.task import ModuleFailed
+from provision.agent.task import ModuleFailed, Unsupported
 
 if TYPE_CHECKING:
     import tarfile
@@ -43,6 +44,7 @@ class Member(NamedTuple):
         mode: permission bits, or None if the archive has none.
         mtime: seconds since the epoch.
         target: what a link points to.
+        uid, gid: -1 if the archive has none.
         open: opens the content of a file.
     """
 
@@ -57,6 +59,7 @@ class Member(NamedTuple):
     owner: str
     group: str
     open: Callable[[], IO[bytes]]
+    in_zip: bool = False
 
 
 Source = Union[str, IO[bytes]]
@@ -72,12 +75,17 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
 
     Raises:
         ModuleFailed: the file is not such an archive, or is damaged.
+        Unsupported: only the programs tar and unzip can read its compression.
     """
     import lzma
     import tarfile
     import zipfile
     import zlib
 
+    head = _head(source)
+    for magic, compression in _OTHER_COMPRESSIONS:
+        if head.startswith(magic):
+            raise Unsupported(f"{name} is compressed with {compression}; {_SUPPORTED}")
     try:
         if _is_zip(source):
             _rewind(source)
@@ -87,11 +95,17 @@ def members(source: Source, name: str) -> Iterator[Iterator[Member]]:
         with _open_tar(source) as tar:
             yield _tar_members(tar)
     except (tarfile.TarError, zipfile.BadZipFile, EOFError, zlib.error, lzma.LZMAError) as error:
-        raise ModuleFailed(
-            f"{name} cannot be unpacked: {error}; supported: tar, tar.gz, tar.bz2, tar.xz and zip"
-        ) from None
+        raise ModuleFailed(f"{name} cannot be unpacked: {error}; {_SUPPORTED}") from None
 
 
+_SUPPORTED = "supported: tar, tar.gz, tar.bz2, tar.xz and zip"
+_OTHER_COMPRESSIONS = (
+    (b"\x28\xb5\x2f\xfd", "zstd"),
+    (b"\x50\x2a\x4d\x18", "zstd"),  # from pzstd
+    (b"LZIP\x01", "lzip"),
+    (b"\x89LZO", "lzop"),
+    (b"\x1f\x9d", "compress"),
+)
 _HANDLERS = (
     (b"\x1f\x8b", "TgzArchive"),
     (b"BZh", "TarBzipArchive"),
@@ -102,14 +116,18 @@ _HANDLERS = (
 
 def handler(source: Source) -> str:
     """Return Ansible's name for the handler of this archive type. Raises OSError."""
+    head = _head(source)
+    return next((name for magic, name in _HANDLERS if head.startswith(magic)), "TarArchive")
+
+
+def _head(source: Source) -> bytes:
     if isinstance(source, str):
         with open(source, "rb") as file:
-            head = file.read(8)
-    else:
-        source.seek(0)
-        head = source.read(8)
-        source.seek(0)
-    return next((name for magic, name in _HANDLERS if head.startswith(magic)), "TarArchive")
+            return file.read(8)
+    source.seek(0)
+    head = source.read(8)
+    source.seek(0)
+    return head
 
 
 def _is_zip(source: Source) -> bool:
@@ -162,6 +180,25 @@ def _tar_members(archive: tarfile.TarFile) -> Iterator[Member]:
             info.gname,
             _tar_opener(archive, info),
         )
+    _check_end(archive)
+
+
+def _check_end(archive: Any) -> None:
+    """Find damage that tarfile takes for the end, and reach the compression's checksum."""
+    file = archive.fileobj
+    if file.tell() != archive.offset + tarfile.BLOCKSIZE or file.read(tarfile.BLOCKSIZE).strip(
+        b"\0"
+    ):
+        # This is not the usual end of two empty blocks. Seeking backward decompresses again.
+        file.seek(archive.offset)
+        if file.read(tarfile.BLOCKSIZE).strip(b"\0"):
+            raise tarfile.ReadError("a member's header is damaged")
+    try:
+        while file.read(1 << 20):
+            pass
+    except OSError as error:
+        if "Not a gzipped file" not in str(error):  # other data after the end is harmless
+            raise tarfile.ReadError(str(error)) from None
 
 
 def _tar_opener(archive: tarfile.TarFile, info: tarfile.TarInfo) -> Callable[[], IO[bytes]]:
@@ -174,32 +211,72 @@ def _tar_opener(archive: tarfile.TarFile, info: tarfile.TarInfo) -> Callable[[],
     return open_member
 
 
+_ZIP_ENCRYPTED, _ZIP_UTF8 = 0x1, 0x800
+_ZIP_DOS_SYSTEMS = (0, 6, 10, 11, 14)
+_ZIP_METHODS = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA)
+
+
 def _zip_members(archive: zipfile.ZipFile) -> Iterator[Member]:
     for info in archive.infolist():
+        name = _zip_name(info)
         unix_mode = info.external_attr >> 16
+        open_member = _zip_opener(archive, info)
         kind, target = "file", ""
-        if info.is_dir():
+        if name.endswith("/"):
             kind = "directory"
         elif stat.S_ISLNK(unix_mode):
-            kind, target = "link", archive.read(info).decode("utf-8", "surrogateescape")
-        mtime = time.mktime((*info.date_time, 0, 0, -1))
+            with open_member() as file:
+                kind, target = "link", os.fsdecode(file.read())
+        if info.compress_type not in _ZIP_METHODS:
+            raise Unsupported(f"'{name}' has a compression method that only unzip can read")
+        # unzip also drops the set-ID and sticky bits.
+        mode = unix_mode & 0o777 or None
+        size = info.file_size
         yield Member(
-            info.filename,
-            kind,
-            stat.S_IMODE(unix_mode) or None,
-            mtime,
-            info.file_size,
-            target,
-            os.geteuid(),
-            os.getegid(),
-            "",
-            "",
-            _zip_opener(archive, info),
+            name, kind, mode, _zip_time(info), size, target, -1, -1, "", "", open_member, True
         )
 
 
-def _zip_opener(archive: zipfile.ZipFile, info: Any) -> Callable[[], IO[bytes]]:
-    return lambda: archive.open(info)
+def _zip_field(info: zipfile.ZipInfo, wanted: int) -> bytes:
+    """Return the content of an extra field, or nothing."""
+    extra = info.extra
+    while len(extra) >= 4:
+        number, size = struct.unpack("<HH", extra[:4])
+        if number == wanted:
+            return extra[4 : 4 + size]
+        extra = extra[4 + size :]
+    return b""
+
+
+def _zip_name(info: zipfile.ZipInfo) -> str:
+    """Return a member's name. Many programs write UTF-8 without setting the flag for it."""
+    name, is_from_dos = info.filename, info.create_system in _ZIP_DOS_SYSTEMS
+    if not info.flag_bits & _ZIP_UTF8:
+        raw = _zip_field(info, 0x7075)[5:] or name.encode("cp437")  # the Unicode path field
+        try:
+            name = raw.decode("utf-8")
+        except UnicodeDecodeError:
+            name = name if is_from_dos else os.fsdecode(raw)
+    return name.replace("\\", "/") if is_from_dos and "/" not in name else name
+
+
+def _zip_time(info: zipfile.ZipInfo) -> float:
+    """Prefer the extended timestamp, because the other has no time zone and only even seconds."""
+    field = _zip_field(info, 0x5455)
+    if len(field) >= 5 and field[0] & 1:
+        return float(int.from_bytes(field[1:5], "little"))
+    return time.mktime((*info.date_time, 0, 0, -1))
+
+
+def _zip_opener(archive: zipfile.ZipFile, info: zipfile.ZipInfo) -> Callable[[], IO[bytes]]:
+    def open_member() -> IO[bytes]:
+        if info.flag_bits & _ZIP_ENCRYPTED:
+            raise ModuleFailed(
+                f"'{info.filename}' in the archive is encrypted; set extra_opts to [-P, PASSWORD]"
+            )
+        return archive.open(info)
+
+    return open_member
 
 
 FORMATS = ("bz2", "gz", "tar", "xz", "zip")

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from provision.agent.task import UNSUPPORTED
+
 TIME = 1_600_000_000
 
 
@@ -179,3 +181,89 @@ def test_a_leading_dot_counts_as_a_stripped_component(call: Any, tmp_path: Path)
     unpack(call, tmp_path, data, extra_opts=["--strip-components=1"])
     assert (tmp_path / "README").exists()
     assert (tmp_path / "bin/x").exists()
+
+
+def test_keep_newer_keeps_a_newer_link(call: Any, tmp_path: Path) -> None:
+    (tmp_path / "app.ini").symlink_to("mine.ini")
+    assert not unpack(call, tmp_path, tar([("app.ini", b"x")]), keep_newer=True)["changed"]
+    assert (tmp_path / "app.ini").is_symlink()
+
+
+def _zip(*entries: tuple[zipfile.ZipInfo | str, bytes]) -> bytes:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for name, content in entries:
+            archive.writestr(name, content)
+    return buffer.getvalue()
+
+
+NEW = ("mine", b"new")
+TWO_FILES = [NEW, ("other", b"intact")]
+LINK_OUT = ("out", {"type": tarfile.SYMTYPE, "linkname": ".."})
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        pytest.param(tar([NEW, ("../evil", b"")]), "not safe", id="dots"),
+        pytest.param(tar([NEW, LINK_OUT, ("out/evil", b"")]), "not safe", id="link"),
+        pytest.param(tar([NEW, ("fifo", {"type": tarfile.FIFOTYPE})]), "not safe", id="pipe"),
+        pytest.param(tar([NEW, ("full", b"")]), "directory with content", id="directory"),
+        pytest.param(tar([NEW, ("full/file/x", b"")]), "not a directory", id="file"),
+        pytest.param(
+            tar([("mine", {"type": tarfile.LNKTYPE, "linkname": "none"})]), "hard link", id="hard"
+        ),
+        pytest.param(tar([NEW, ("big", bytes(9000))], "w")[:3000], "cannot be", id="truncated"),
+        pytest.param(tar(TWO_FILES, "w").replace(b"other", b"OTHER"), "damaged", id="header"),
+        pytest.param(tar(TWO_FILES)[:-8] + bytes(8), "CRC", id="gzip checksum"),
+        pytest.param(_zip(*TWO_FILES).replace(b"intact", b"broken"), "CRC", id="zip checksum"),
+    ],
+)
+@pytest.mark.parametrize("check", [False, True])
+def test_nothing_is_replaced_unless_everything_can_be_unpacked(
+    call: Any, tmp_path: Path, data: bytes, message: str, check: bool
+) -> None:
+    dest = tmp_path / "dest"
+    (dest / "full").mkdir(parents=True)
+    (dest / "full" / "file").touch()
+    (dest / "mine").write_text("old")
+    result = unpack(call, dest, data, check=check)
+    assert result["failed"] and message in result["msg"]
+    assert (dest / "mine").read_text() == "old"
+    assert sorted(path.name for path in dest.iterdir()) == ["full", "mine"]
+
+
+@pytest.mark.parametrize(
+    "options", [["--transform", "s/a/b/"], ["-j"], ["--wildcards", "*/run"], ["-Psecret"]]
+)
+def test_other_options_are_left_to_ansible_before_the_upload(
+    call: Any, tmp_path: Path, options: list[str]
+) -> None:
+    result = call("unarchive", src="a.tgz", dest=str(tmp_path), extra_opts=options)
+    assert result[UNSUPPORTED] and "secret" not in result["msg"]
+
+
+def test_zstd_is_left_to_ansible(call: Any, tmp_path: Path) -> None:
+    result = unpack(call, tmp_path, b"\x28\xb5\x2f\xfd" + bytes(20))
+    assert result[UNSUPPORTED] and "zstd" in result["msg"]
+
+
+def test_a_zip_archive_from_windows_gets_folders_and_accents(call: Any, tmp_path: Path) -> None:
+    info = zipfile.ZipInfo("conf\\caf_.ini")
+    info.create_system = 0
+    data = _zip((info, b"text")).replace(b"caf_", "café".encode("cp437"))
+    assert unpack(call, tmp_path, data, list_files=True)["files"] == ["conf/café.ini"]
+    assert (tmp_path / "conf" / "café.ini").read_text() == "text"
+
+
+def test_the_last_of_two_members_with_one_name_counts(call: Any, tmp_path: Path) -> None:
+    entries = [("file", b"old"), ("file", b"new")]
+    for data, changed in ((entries, True), (entries, False), ([*entries, ("more", b"")], True)):
+        assert unpack(call, tmp_path, tar(data))["changed"] == changed
+        assert (tmp_path / "file").read_text() == "new"
+
+
+def test_one_item_can_hold_several_options(call: Any, tmp_path: Path) -> None:
+    data = tar([("top/my file", b""), ("top/my", b"")])
+    unpack(call, tmp_path, data, extra_opts=["--strip-components 1 --exclude=my file"])
+    assert [path.name for path in tmp_path.iterdir()] == ["my"]
