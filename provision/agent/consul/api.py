@@ -131,7 +131,8 @@ class Consul:
         finally:
             connection.close()
         text = data.decode("utf-8", "replace")
-        if answer.status >= 400:
+        # Consul answers with a redirect, and does nothing, if it would rewrite the path.
+        if answer.status >= 300:
             reason = text.strip() or responses.get(answer.status, "")
             raise ConsulError(
                 f"Consul at {self._address}: {method} {path}: {answer.status} {reason}",

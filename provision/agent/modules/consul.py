@@ -88,16 +88,14 @@ def _service(task: ModuleTask, consul: Consul) -> Dict[str, Any]:
         (current.get("Service" if key == "Name" else key) or None) != (value or None)
         for key, value in definition.items()
     )
+    checks = [_service_check(task, identity)] if _has_check_type(args) else []
     if changed and not task.check:
         register_service(consul, definition)
-    checks = []
-    if _has_check_type(args):
-        checks.append(_service_check(task, identity))
-        # The check refers to the service, so it is registered after the service.
-        if check_differs(consul, args["host"], checks[0]):
-            changed = True
-            if not task.check:
-                register_check(consul, checks[0])
+    # The check refers to the service, so it is registered after the service.
+    if checks and check_differs(consul, args["host"], checks[0]):
+        changed = True
+        if not task.check:
+            register_check(consul, checks[0])
     return {
         "changed": changed,
         "service_id": identity,
@@ -138,7 +136,11 @@ def _service_check(task: ModuleTask, service: str) -> Dict[str, Any]:
 
 def _requested_check(task: ModuleTask) -> Dict[str, Any]:
     script = task.args["script"]
-    return check_definition(task.args, shlex.split(script) if script else None)
+    try:
+        command = shlex.split(script) if script else None
+    except ValueError as error:
+        raise task.fail(f"script cannot be split into words: {error}") from None
+    return check_definition(task.args, command)
 
 
 def _check(task: ModuleTask, consul: Consul) -> Dict[str, Any]:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import base64
 import posixpath
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional, Tuple
 from urllib.parse import quote
 
 from provision.agent.consul.api import COLLECTION, CONNECTION, Answer, Consul, connect
+from provision.agent.conversion import to_json, to_text
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -16,7 +17,11 @@ SPEC = Spec(
     collection=COLLECTION,
     summary="Read, write, lock or delete a key in Consul.",
     params=(
-        Param("key", "The key, or a prefix with recurse.", required=True),
+        Param(
+            "key",
+            "The key, or a prefix with recurse, such as app/db. It has no leading slash.",
+            required=True,
+        ),
         Param(
             "state",
             "present: write the value, or read it if value is omitted. absent: delete the key. "
@@ -24,11 +29,15 @@ SPEC = Spec(
             default="present",
             choices=("present", "absent", "acquire", "release"),
         ),
-        Param("value", "The value. Also required to lock."),
+        Param(
+            "value",
+            "The value. A list or dict is written as JSON. Also required to lock.",
+            structure="keep",
+        ),
         Param("recurse", "Read or delete all keys with this prefix.", type="bool"),
         Param(
             "retrieve",
-            "Return the stored value after writing it.",
+            "Return the stored entry as data when value is set.",
             type="bool",
             default=True,
         ),
@@ -59,22 +68,48 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    key = _Key(connect(args), args)
+    reads = args["state"] == "present" and args["value"] is None
+    _check_key(task, reads)
+    key = _Key(connect(args), args, bool(args["recurse"]) and (reads or args["state"] == "absent"))
     if args["state"] == "absent":
         return _absent(task, key)
     if args["state"] in ("acquire", "release"):
         return _lock(task, key)
-    if args["value"] is None:
+    if reads:
         return _result(task, key.read(), False)
     return _present(task, key)
 
 
+def _check_key(task: ModuleTask, reads: bool) -> None:
+    """Refuse the keys that an empty variable produces, and those that Consul would rewrite."""
+    key = task.args["key"]
+    is_root = not posixpath.normpath("/" + key).strip("/")
+    if task.args["state"] == "absent" and task.args["recurse"] and is_root:
+        raise task.fail(
+            f"cannot delete '{key}' with recurse: this prefix matches every key in Consul; "
+            "set key to a specific prefix, such as app/"
+        )
+    segments = (key.lstrip("/") if reads else key).split("/")
+    if key.startswith("/") and not reads:
+        problem = "begins with a slash"
+    elif "" in segments[:-1]:
+        problem = "contains two slashes in a row"
+    elif "." in segments or ".." in segments:
+        problem = "contains . or .. as a segment"
+    else:
+        return
+    raise task.fail(
+        f"key '{key}' {problem}, so it could match other keys than intended; "
+        "check whether a variable in it is empty"
+    )
+
+
 class _Key:
-    def __init__(self, consul: Consul, args: Dict[str, Any]) -> None:
+    def __init__(self, consul: Consul, args: Dict[str, Any], recurse: bool) -> None:
         self._consul = consul
         self._path = "/kv/" + quote(args["key"].lstrip("/"), safe="/")
         self._datacenter = args["datacenter"]
-        self._recurse = bool(args["recurse"])
+        self._recurse = recurse
 
     def read(self) -> Answer:
         # A consistent read sees what earlier tasks wrote through another server.
@@ -96,76 +131,87 @@ class _Key:
 
 def _present(task: ModuleTask, key: _Key) -> Dict[str, Any]:
     args = task.args
-    if args["recurse"]:
-        raise task.fail("recurse cannot be used with value: a prefix has no value of its own")
     answer = key.read()
     current = answer.data or {}
-    flags = None if args["flags"] is None else _number(task, "flags")
-    same_flags = flags is None or current.get("Flags") == flags
-    if current and current["Value"] == args["value"] and same_flags:
-        return _result(task, answer, False)
+    value, flags = _requested(task, current)
+    if (current.get("Value"), current.get("Flags")) == (value, flags):
+        return _unwritten_result(task, answer)
     conflict = _cas_conflict(task, current)
     if conflict:
-        return dict(_result(task, answer, False), msg=conflict)
-    if not task.check:
-        # Consul resets flags that are omitted from a write.
-        new_flags = flags if flags is not None else current.get("Flags") or None
-        if not key.write(args["value"], cas=args["cas"], flags=new_flags):
-            raise task.fail(
-                f"{args['key']} was changed by another client at the same time; see cas"
-            )
-    return _written_result(task, key, answer)
+        message = f"{args['key']} was not written: {conflict}"
+        return dict(_unwritten_result(task, answer), msg=message)
+    if not task.check and not key.write(value, cas=args["cas"], flags=flags):
+        raise task.fail(f"{args['key']} was changed by another client at the same time; see cas")
+    return _written_result(task, key, answer, value)
+
+
+def _requested(task: ModuleTask, current: Dict[str, Any]) -> Tuple[str, int]:
+    """Return the value and the flags that the key should have."""
+    # Ansible writes a list or dict in Python's notation, which stays in place.
+    texts = [to_json(task.args["value"]), to_text(task.args["value"])]
+    value = current["Value"] if current.get("Value") in texts else texts[0]
+    # Consul resets flags that are omitted from a write.
+    flags = current.get("Flags", 0) if task.args["flags"] is None else _number(task, "flags")
+    return value, flags
 
 
 def _cas_conflict(task: ModuleTask, current: Dict[str, Any]) -> Optional[str]:
-    """Return why cas prevents the write. This is not a failure: cas=0 means "if missing"."""
+    """Return why cas prevents a change. 0 means that the key must not exist."""
     if task.args["cas"] is None:
         return None
     requested, index = _number(task, "cas"), current.get("ModifyIndex", 0)
     if requested == index:
         return None
-    return f"{task.args['key']} was not written: cas is {requested}, its ModifyIndex {index}"
+    return f"cas is {requested}, its ModifyIndex {index}"
 
 
 def _lock(task: ModuleTask, key: _Key) -> Dict[str, Any]:
     args = task.args
+    if args["cas"] is not None:
+        raise task.fail(f"Consul cannot combine cas with state={args['state']}; remove cas")
     answer = key.read()
     current = answer.data or {}
+    value, flags = _requested(task, current)
     holds_lock = current.get("Session") == args["session"]
     acquire = args["state"] == "acquire"
-    same_value = current.get("Value") == args["value"]
-    if (acquire and holds_lock and same_value) or (not acquire and not holds_lock):
+    is_current = (current.get("Value"), current.get("Flags")) == (value, flags)
+    if (acquire and holds_lock and is_current) or (not acquire and not holds_lock):
         return _result(task, answer, False)
     if acquire and current.get("Session") and not holds_lock:
         raise task.fail(
             f"{args['key']} is held by another session, {current['Session']}", data=current
         )
-    if not task.check and not key.write(args["value"], **{args["state"]: args["session"]}):
+    if not task.check and not key.write(value, flags=flags, **{args["state"]: args["session"]}):
         raise task.fail(f"session {args['session']} could not {args['state']} {args['key']}")
-    return _written_result(task, key, answer)
+    return _written_result(task, key, answer, value)
 
 
 def _absent(task: ModuleTask, key: _Key) -> Dict[str, Any]:
-    if task.args["recurse"] and not posixpath.normpath("/" + task.args["key"]).strip("/"):
-        raise task.fail(
-            f"cannot delete '{task.args['key']}' with recurse: this prefix matches every key in "
-            "Consul; set key to a specific prefix, such as app/"
-        )
+    args = task.args
+    if args["recurse"] and args["cas"] is not None:
+        raise task.fail("cas cannot be used to delete with recurse: it applies to a single key")
     answer = key.read()
-    if answer.data and not task.check and not key.delete(task.args["cas"]):
-        raise task.fail(f"{task.args['key']} was not deleted: its ModifyIndex is not cas")
+    if answer.data:
+        conflict = _cas_conflict(task, answer.data)
+        if conflict or not (task.check or key.delete(args["cas"])):
+            reason = conflict or "another client changed it at the same time"
+            raise task.fail(f"{args['key']} was not deleted: {reason}")
     result = _result(task, answer, bool(answer.data))
     if task.diff:
         result["diff"] = {"before": {"value": _values(answer.data)}, "after": {"value": None}}
     return result
 
 
-def _written_result(task: ModuleTask, key: _Key, before: Answer) -> Dict[str, Any]:
+def _unwritten_result(task: ModuleTask, answer: Answer) -> Dict[str, Any]:
+    result = _result(task, answer, False)
+    return result if task.args["retrieve"] else dict(result, data=None)
+
+
+def _written_result(task: ModuleTask, key: _Key, before: Answer, value: str) -> Dict[str, Any]:
     after = key.read() if task.args["retrieve"] and not task.check else before
-    result = _result(task, after, True)
+    result = dict(_unwritten_result(task, after), changed=True)
     if task.diff:
-        old, new = _values(before.data), task.args["value"]
-        result["diff"] = {"before": {"value": old}, "after": {"value": new}}
+        result["diff"] = {"before": {"value": _values(before.data)}, "after": {"value": value}}
     return result
 
 
@@ -188,7 +234,7 @@ def _values(data: Any) -> Any:
 
 
 def _number(task: ModuleTask, param: str) -> int:
-    try:
-        return int(task.args[param], 10)
-    except ValueError:
-        raise task.fail(f"{param}: '{task.args[param]}' is not a number") from None
+    text = task.args[param].strip()
+    if not (text.isdecimal() and int(text) < 2**64):
+        raise task.fail(f"{param}: '{text}' is not a number from 0 to 2^64 - 1")
+    return int(text)
