@@ -72,7 +72,9 @@ class Desired:
     def spec(self, current: Mapping[str, Any]) -> Dict[str, Any]:
         """Return a complete Spec. Settings without an argument come from the current one."""
         new_spec = copy.deepcopy(dict(current))
-        new_spec["Name"] = self._name
+        new_spec.setdefault("Name", self._name)  # an existing service may be named by its ID
+        if self.mode.endswith("-job") and mode_of(current)[0] != self.mode:
+            new_spec.pop("UpdateConfig", None)  # the swarm refuses it for jobs
         changed = self.differences(current)
         for field in self._fields:
             if field.param in self._forms and (not current or field.param in changed):
@@ -112,8 +114,8 @@ class Desired:
     def _current(self, field: Field, spec: Mapping[str, Any]) -> Any:
         current = field.read(spec)
         # A client may have pinned the digest of the requested image.
-        if field.param == "image" and "@" not in self._forms["image"]:
-            return without_digest(current)
+        if field.param == "image" and current and "@" not in self._forms["image"]:
+            return field.form("image", without_digest(current))
         return current
 
 

@@ -67,7 +67,14 @@ def _unchanged(param: str, value: Any) -> Any:
 
 
 def _words(param: str, value: Any) -> List[str]:
-    return shlex.split(value) if isinstance(value, str) else [engine_text(item) for item in value]
+    if isinstance(value, list):
+        return [engine_text(item) for item in value]
+    if not isinstance(value, str):
+        raise ModuleFailed(f"{param} must be a string or a list; quote it")
+    try:
+        return shlex.split(value)
+    except ValueError as error:
+        raise ModuleFailed(f"{param} cannot be split into words: {error}") from None
 
 
 def _sorted(param: str, value: Any) -> List[str]:
@@ -79,12 +86,17 @@ def _mapping(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
 
 
 def environment(param: str, value: Any) -> List[str]:
-    """Return sorted ``KEY=value`` entries from a dict or a list."""
+    """Return sorted ``KEY=value`` entries from a dict, a list or text. The last duplicate wins."""
     if isinstance(value, dict):
         return sorted(
             f"{key}={'' if item is None else engine_text(item)}" for key, item in value.items()
         )
-    return _sorted(param, [value] if isinstance(value, str) else value)
+    if isinstance(value, str):
+        parts = value.split(",")
+        value = parts if all("=" in part for part in parts) else [value]
+    if not isinstance(value, list) or not all(isinstance(entry, str) for entry in value):
+        raise ModuleFailed(f"{param} must be a dict, or a list of KEY=value")
+    return sorted({entry.partition("=")[0]: entry for entry in value}.values())
 
 
 def _cpus(param: str, value: Any) -> float:

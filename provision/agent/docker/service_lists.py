@@ -5,9 +5,8 @@ They work as in service_fields, but each entry is an object, and some contain ID
 
 from __future__ import annotations
 
-from typing import Any, Dict, List, Mapping, Tuple
+from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import text_values
 from provision.agent.docker.networks import in_swarm, is_removed
 from provision.agent.docker.service_fields import Field
 from provision.agent.docker.swarm import find_named
@@ -67,7 +66,7 @@ class _Names:
                 {
                     "id": network["Id"],
                     "aliases": sorted(attachment.get("aliases") or []),
-                    "options": text_values(attachment.get("options")),
+                    "options": _texts(attachment.get("options")),
                 }
             )
         return sorted(forms, key=lambda form: str(form["id"]))
@@ -77,7 +76,8 @@ class _Names:
         if entry.get(kind + "_id"):
             return str(entry[kind + "_id"])
         stored = find_named(self._engine, kind + "s", name)
-        if stored is None:
+        # The Engine also accepts the beginning of an ID.
+        if stored is None or name not in (stored["ID"], stored["Spec"]["Name"]):
             raise ModuleFailed(f"{kind}s: there is no {kind} {name} in this swarm")
         return str(stored["ID"])
 
@@ -128,6 +128,11 @@ def _files(param: str, kind: str, names: _Names) -> Field:
         )
 
     return Field(param, (*_CONTAINER_SPEC, param.capitalize()), form, [], encode, decode)
+
+
+def _texts(options: Optional[Mapping[str, Any]]) -> Dict[str, str]:
+    # Another spelling of booleans would restart the services that exist.
+    return {str(key): str(value) for key, value in (options or {}).items()}
 
 
 def _by_name(forms: Any) -> Forms:
@@ -193,9 +198,9 @@ def _mounts(param: str, value: List[Mapping[str, Any]]) -> Forms:
                 "create_mountpoint": bool(entry.get("create_mountpoint")),
                 "subpath": entry.get("subpath") or "",
                 "no_copy": bool(entry.get("no_copy")),
-                "labels": text_values(entry.get("labels")),
+                "labels": _texts(entry.get("labels")),
                 "driver": driver.get("name") or "",
-                "driver_options": text_values(driver.get("options")),
+                "driver_options": _texts(driver.get("options")),
                 "tmpfs_size": size(param, entry["tmpfs_size"]) if entry.get("tmpfs_size") else 0,
                 "tmpfs_mode": entry.get("tmpfs_mode") or 0,
             }

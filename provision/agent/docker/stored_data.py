@@ -12,14 +12,16 @@ import hashlib
 from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from provision.agent import files
+from provision.agent.conversion import to_json, to_text
 from provision.agent.docker.connection import CONNECTION, text_values
 from provision.agent.docker.swarm import find_named, require_manager
-from provision.agent.engine_api import Engine, segment
+from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param
 from provision.agent.task import ModuleTask
 
 HASH_LABEL = "ansible_key"
 VERSION_LABEL = "ansible_version"
+HTTP_CONFLICT = 409
 
 
 def params(kind: str) -> Tuple[Param, ...]:
@@ -31,10 +33,15 @@ def params(kind: str) -> Tuple[Param, ...]:
     return (
         Param("name", f"The {kind}'s name.", required=True),
         Param("state", default="present", choices=("present", "absent")),
-        Param("data", f"The {kind} itself.", secret=kind == "secret"),
+        Param(
+            "data",
+            f"The {kind} itself. A list or dict is stored as JSON.",
+            structure="keep",
+            secret=kind == "secret",
+        ),
         Param("data_is_b64", "data is base64.", type="bool", default=False),
         Param("data_src", "A file on the node with the data.", type="path"),
-        Param("labels", "All its labels.", type="dict"),
+        Param("labels", "Its labels. A new or changed label recreates it.", type="dict"),
         Param("force", "Recreate it even without changes.", type="bool", default=False),
         Param(
             "rolling_versions",
@@ -79,64 +86,83 @@ class _StoredData:
             versions = (
                 self._versions() if self._task.args["rolling_versions"] else self._exact_match()
             )
+            self._require_unused(versions)
             for version in versions:
                 self._remove(version)
             return {"changed": bool(versions)}
         return self._present(self._data())
 
-    def _present(self, data: bytes) -> Dict[str, Any]:
+    def _present(self, spellings: List[bytes]) -> Dict[str, Any]:
         labels = text_values(self._task.args["labels"])
-        labels[HASH_LABEL] = hashlib.sha224(data).hexdigest()
+        hashes = [hashlib.sha224(data).hexdigest() for data in spellings]
         rolling = self._task.args["rolling_versions"]
         versions = self._versions() if rolling else self._exact_match()
         newest = versions[-1] if versions else None
-        if newest and not self._task.args["force"] and self._is_current(newest, labels):
+        if newest and not self._task.args["force"] and self._is_current(newest, labels, hashes):
             result = self._result(False, newest["ID"], newest["Spec"]["Name"])
             if HASH_LABEL not in (newest["Spec"].get("Labels") or {}):
                 problem = f"{self._kind} {self._name} was created by another client"
                 result["warnings"] = [f"{problem}; use force=true to replace it"]
             return result
         name = self._name
+        labels[HASH_LABEL] = hashes[0]
         if rolling:
             number = _version_number(newest) + 1 if newest else 1
             labels[VERSION_LABEL] = str(number)
             name = f"{self._name}_v{number}"
         elif newest:
-            self._remove(newest)
+            self._require_unused([newest])
         identity = None
         if not self._task.check:
-            text = base64.b64encode(data).decode()
+            text = base64.b64encode(spellings[0]).decode()
             body = dict(self._extra, Name=name, Labels=labels, Data=text)
-            identity = self._engine.post(f"/{self._kind}s/create", body)["ID"]
+            identity = self._create(body, None if rolling else newest)
         if rolling:
             self._remove_old_versions(versions)
         return self._result(True, identity, name)
 
-    def _is_current(self, stored: Dict[str, Any], labels: Dict[str, str]) -> bool:
+    def _create(self, body: Dict[str, Any], replaced: Optional[Dict[str, Any]]) -> str:
+        path = f"/{self._kind}s/create"
+        try:
+            return str(self._engine.post(path, body)["ID"])
+        except EngineError as error:
+            # The swarm looks at the name last, so a conflict proves that it accepts the rest.
+            if replaced is None or error.status != HTTP_CONFLICT:
+                raise
+        self._remove(replaced)
+        return str(self._engine.post(path, body)["ID"])
+
+    def _is_current(
+        self, stored: Dict[str, Any], labels: Dict[str, str], hashes: List[str]
+    ) -> bool:
         if stored["Spec"].get("Templating") != self._extra.get("Templating"):
             return False
-        current = dict(stored["Spec"].get("Labels") or {})
+        current = stored["Spec"].get("Labels") or {}
         if HASH_LABEL not in current:
             return True  # another client created it, so only force replaces it
-        current.pop(VERSION_LABEL, None)
-        if self._task.args["labels"] is None:
-            return current.get(HASH_LABEL) == labels[HASH_LABEL]
-        return current == labels
+        return current[HASH_LABEL] in hashes and all(
+            current.get(key) == text
+            for key, text in labels.items()
+            if key not in (HASH_LABEL, VERSION_LABEL)
+        )
 
-    def _data(self) -> bytes:
+    def _data(self) -> List[bytes]:
+        """Return the data to store, then other spellings of it."""
         args = self._task.args
         if args["data_src"]:
-            return files.read_bytes(args["data_src"])
+            return [files.read_bytes(args["data_src"])]
         if args["data"] is None:
             raise self._task.fail(f"{self._kind} {self._name}: data or data_src is required")
+        # Ansible stores a list or dict in Python's notation, which stays in place.
+        texts = [to_json(args["data"]), to_text(args["data"])]
         if args["data_is_b64"]:
             try:
-                return base64.b64decode(args["data"], validate=True)
+                return [base64.b64decode("".join(texts[0].split()), validate=True)]
             except (binascii.Error, ValueError):
                 raise self._task.fail(
                     "data is not valid base64; remove data_is_b64 or encode it"
                 ) from None
-        return str(args["data"]).encode("utf-8", "surrogateescape")
+        return [text.encode("utf-8", "surrogateescape") for text in texts]
 
     def _exact_match(self) -> List[Dict[str, Any]]:
         stored = find_named(self._engine, self._kind + "s", self._name)
@@ -158,17 +184,31 @@ class _StoredData:
         if keep < 0:
             return
         for version in versions[: max(0, len(versions) + 1 - max(keep, 1))]:
-            if not self._in_use(version):
+            if not self._services_using(version):
                 self._remove(version)
 
-    def _in_use(self, stored: Dict[str, Any]) -> bool:
+    def _require_unused(self, versions: List[Dict[str, Any]]) -> None:
+        # In check mode, an earlier task may only have pretended to release them.
+        for version in [] if self._task.check else versions:
+            services = self._services_using(version)
+            if services:
+                raise self._task.fail(
+                    f"cannot remove {self._kind} {version['Spec']['Name']}: it is in use by "
+                    f"{', '.join(services)}; take it out of these services first, or use "
+                    "rolling_versions to change its data"
+                )
+
+    def _services_using(self, stored: Dict[str, Any]) -> List[str]:
         title = self._kind.capitalize()
+        names = []
         for service in self._engine.get("/services"):
             container = service["Spec"]["TaskTemplate"].get("ContainerSpec") or {}
-            for reference in container.get(title + "s") or ():
-                if reference.get(title + "ID") == stored["ID"]:
-                    return True
-        return False
+            if any(
+                entry.get(title + "ID") == stored["ID"]
+                for entry in container.get(title + "s") or ()
+            ):
+                names.append(service["Spec"]["Name"])
+        return sorted(names)
 
     def _remove(self, stored: Dict[str, Any]) -> None:
         if not self._task.check:

@@ -157,7 +157,13 @@ def find_named(engine: Engine, kind: str, name: str) -> Optional[Dict[str, Any]]
     Parameters:
         kind: ``services``, ``secrets`` or ``configs``.
     """
-    return engine.find(f"/{kind}/{segment(name)}")  # type: ignore[no-any-return]
+    try:
+        return engine.find(f"/{kind}/{segment(name)}")  # type: ignore[no-any-return]
+    except EngineError as error:
+        # No object has this name, but the IDs of several begin with it.
+        if "is ambiguous" in error.reason:
+            return None
+        raise
 
 
 _ORGANIZATION = bytes((0x55, 0x04, 0x0A))

@@ -12,7 +12,7 @@ from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import Desired
 from provision.agent.docker.service_params import PARAMS
 from provision.agent.docker.swarm import find_named, require_manager, update_object
-from provision.agent.engine_api import Engine, segment
+from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 
@@ -81,9 +81,14 @@ def _change(
     rebuild = "mode" in changed
     spec = desired.spec(service["Spec"])
     path = f"/services/{segment(service['ID'])}"
+    if rebuild and not task.args["image"]:
+        current_mode, mode = changed["mode"]
+        raise task.fail(
+            f"service {task.args['name']} has mode {current_mode}, and mode {mode} would recreate "
+            f"it; set mode={current_mode} to keep it. To change the mode, image is required"
+        )
     if rebuild and not task.check:
-        engine.delete(path)
-        _request_creation(task, engine, spec)
+        _rebuild(task, engine, service, spec)
     elif changed and not task.check:
         query = {"registryAuthFrom": "spec"}
         headers = _login(task, spec)
@@ -92,6 +97,27 @@ def _change(
         _wait(task, engine, bool(changed))
     text = "Service rebuilt" if rebuild else "Service updated" if changed else "Service unchanged"
     return _result(task, text, desired, spec, changed, rebuild)
+
+
+def _rebuild(
+    task: ModuleTask, engine: Engine, service: Mapping[str, Any], spec: Dict[str, Any]
+) -> None:
+    """Replace a service by one with another mode, but only if the swarm accepts that one."""
+    path = f"/services/{segment(service['ID'])}"
+    try:
+        # The swarm validates an update before it refuses the new mode, so this is a dry run.
+        update_object(engine, path, lambda current: spec, None, _login(task, spec))
+    except EngineError as error:
+        if "mode change is not allowed" not in error.reason:
+            raise
+    engine.delete(path)
+    try:
+        _request_creation(task, engine, spec)
+    except EngineError as error:
+        _request_creation(task, engine, service["Spec"])
+        raise task.fail(
+            f"{error.message}; the service was recreated with its previous settings", changed=True
+        ) from None
 
 
 def _request_creation(task: ModuleTask, engine: Engine, spec: Mapping[str, Any]) -> None:

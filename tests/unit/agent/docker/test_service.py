@@ -10,7 +10,7 @@ from provision.agent.docker.registries import Credentials, login_header
 from provision.agent.docker.service import Desired, with_digest
 from provision.agent.engine_api import Engine
 from provision.agent.modules import docker_swarm_service
-from provision.agent.task import ModuleFailed
+from provision.agent.task import ModuleFailed, ModuleTask
 
 
 class Registry:
@@ -31,7 +31,9 @@ class Registry:
         return self.get(path)
 
     def find(self, path, query=None):
-        return {"ID": "s1"} if path == "/secrets/password" else None
+        # The Engine also finds a secret by the beginning of its ID.
+        secret = {"ID": "s1", "Spec": {"Name": "password"}}
+        return secret if path in ("/secrets/password", "/secrets/s") else None
 
 
 def desired(**args):
@@ -236,3 +238,27 @@ def test_resolving_an_image_sends_credentials_without_reporting_them(fake, docke
     assert header == login_header("reg:1/app")["X-Registry-Auth"]
     report = str((failure.value.message, failure.value.result, engine.calls))
     assert "SECRET" not in report and header not in report
+
+
+def test_a_secret_is_not_found_by_the_beginning_of_an_id():
+    with pytest.raises(ModuleFailed, match="there is no secret s in"):
+        desired(secrets=[{"secret_name": "s"}])
+
+
+def test_a_service_is_restored_if_its_replacement_cannot_be_created(fake, monkeypatch):
+    spec = spec_of(mode="global")
+    service = {"ID": "1", "Version": {"Index": 1}, "Spec": spec}
+    fake.answers["GET", "/services/web"] = fake.answers["GET", "/services/1"] = (200, service)
+    fake.answers["POST", "/services/1/update"] = (501, {"message": "mode change is not allowed"})
+    fake.answers["DELETE", "/services/1"] = (200, b"")
+
+    def refuse_once(body):
+        fake.answers["POST", "/services/create"] = (201, {"ID": "2"})
+        return {"message": "port is taken"}
+
+    fake.answers["POST", "/services/create"] = (400, refuse_once)
+    monkeypatch.setattr(docker_swarm_service, "require_manager", lambda engine: None)
+    args = {"name": "web", "image": "busybox:1", "docker_host": fake.host}
+    with pytest.raises(ModuleFailed, match=r"port is taken.*previous settings"):
+        docker_swarm_service.run(ModuleTask(docker_swarm_service.SPEC.validate(args)))
+    assert fake.requests[-1][-1] == spec

@@ -38,3 +38,13 @@ def test_only_force_replaces_a_secret_of_another_client(fake, monkeypatch):
         args = {"name": "s", "data": "x", "force": force, "docker_host": fake.host}
         task = ModuleTask(docker_secret.SPEC.validate(args), True, False, b"")
         assert docker_secret.run(task)["changed"] == force
+
+
+def test_a_name_that_begins_several_ids_is_missing(fake, monkeypatch):
+    fake.answers["GET", "/configs/a"] = (
+        400,
+        {"message": "config a is ambiguous (2 matches found)"},
+    )
+    monkeypatch.setattr(stored_data, "require_manager", lambda engine: None)
+    args = docker_config.SPEC.validate({"name": "a", "data": "x", "docker_host": fake.host})
+    assert docker_config.run(ModuleTask(args, True))["changed"]
