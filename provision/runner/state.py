@@ -70,7 +70,7 @@ class RunState:
         )
         self.no_play_had_hosts = True
         self.unknown_names: set[str] = set()
-        self.limited = inventory.limit(options.limit) if options.limit else None
+        self._limited = inventory.limit(options.limit) if options.limit else None
         self.canceled = threading.Event()
         self.lock = threading.RLock()
         self.connections = Connections(self.templar, options, self.is_implicit, self.warn)
@@ -81,7 +81,7 @@ class RunState:
         self.loaded: dict[Any, Any] = {}
         self.extra_vars: Mapping[str, Any] = options.extra_vars
         sources = [str(source) for source in getattr(inventory, "sources", ())]
-        self.magic = magic.run_variables(options, sources)
+        self.magic = magic.RunVariables(magic.run_variables(options, sources), self._groups)
         self.magic["hostvars"] = magic.HostVars(lambda: self.inventory.hosts, self.host_scope)
         self.workers = ThreadPoolExecutor(options.forks, thread_name_prefix="host")
         self._collected: dict[str, CollectedVariables] = {}
@@ -158,9 +158,21 @@ class RunState:
         """Update all data that depends on the inventory, after add_host or group_by changed it."""
         self._host_magic = {}
         self._inventory_variables = {}
-        if self.options.limit:
-            self.limited = self.inventory.limit(self.options.limit, strict=False)
-        self.magic["groups"] = self.inventory.groups_map()
+        self._limited = None
+
+    @property
+    def limited(self) -> set[str] | None:
+        """The hosts that ``--limit`` selects, or None without that option."""
+        if not self.options.limit:
+            return None
+        with self.lock:
+            if self._limited is None:
+                self._limited = self.inventory.limit(self.options.limit, strict=False)
+            return self._limited
+
+    def _groups(self) -> dict[str, list[str]]:
+        with self.lock:
+            return self.inventory.groups_map()
 
     def refresh_inventory(self) -> None:
         """Read the inventory again (``meta: refresh_inventory``). Raises InventoryError."""

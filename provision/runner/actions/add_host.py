@@ -25,7 +25,7 @@ def run(context: TaskContext) -> Result:
     with context.run.lock:
         changed = context.run.inventory.add_host(name, groups, variables)
         context.run.refresh_groups()
-        if changed and name not in context.play.hosts:
+        if changed:
             context.play.add_host_name(name)
     new_host = {"host_name": name, "groups": groups, "host_vars": variables}
     return {"changed": changed, "add_host": new_host}

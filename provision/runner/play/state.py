@@ -6,8 +6,9 @@ import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+from provision.agent.spec import Spec
 from provision.errors import TemplateError
 from provision.playbook.model import Node, Play, Role, Task
 from provision.runner.events import Traced
@@ -22,6 +23,20 @@ from provision.runner.variables import magic
 from provision.runner.variables.layers import Layers
 from provision.runner.variables.vars_files import VarsFiles
 from provision.templating import Scope, is_template
+
+
+class Arguments(NamedTuple):
+    """The rendered arguments of a task.
+
+    Parameters:
+        spec: The module that takes them: the task's, or Ansible's if only that one supports them.
+        validated: The arguments for that module, with canonical names and default values.
+        given: The arguments as the task gives them.
+    """
+
+    spec: Spec
+    validated: Mapping[str, Any]
+    given: Mapping[str, Any]
 
 
 class PlayState:
@@ -42,6 +57,7 @@ class PlayState:
         self.run = run
         self.play = play
         self.hosts = list(hosts)
+        self._host_names = set(hosts)
         self.batch: list[str] = []
         self.batch_size = 0
         self.cursors: dict[str, Cursor] = {}
@@ -49,7 +65,7 @@ class PlayState:
         self.ends_run = False
         self.start_at: int | None = None
         self.directory = play.file.absolute().parent
-        self.constant_args: dict[Task, dict[str, Any]] = {}
+        self.constant_args: dict[Task, Arguments] = {}
         gathers = play.gather_facts
         gathers = run.options.gather_facts if gathers is None else as_bool(gathers)
         self.gather_facts = _gather_facts_task(play) if gathers else None
@@ -275,12 +291,15 @@ class PlayState:
 
     def add_host_name(self, host: str) -> None:
         """List a host from ``add_host`` in ``ansible_play_hosts``, but run no tasks on it."""
-        self.hosts.append(host)
-        self._active.append(host)
+        if host not in self._host_names:
+            self._host_names.add(host)
+            self.hosts.append(host)
+            self._active.append(host)
 
     def refresh_hosts(self) -> None:
         """Update ``ansible_play_hosts`` after the inventory was read again."""
         self.hosts[:] = hosts_of(self.run, self.play)
+        self._host_names = set(self.hosts)
         self._active[:] = self.run.available(self.hosts)
 
     # tasks and handlers

@@ -53,6 +53,24 @@ class HostVars(Mapping[str, Any]):
         return len(self._hosts())
 
 
+class RunVariables(dict[str, Any]):
+    """The variables of a run, of which ``groups`` is computed on use.
+
+    Computing it after each ``add_host`` or ``group_by`` would take quadratic time.
+    """
+
+    def __init__(self, values: Mapping[str, Any], groups: Callable[[], Any]) -> None:
+        super().__init__(values, groups=None)
+        self._groups = groups
+
+    def __getitem__(self, name: str) -> Any:
+        return self._groups() if name == "groups" else super().__getitem__(name)
+
+    def __iter__(self) -> Iterator[str]:
+        # Without this method, ``{**variables}`` would bypass ``__getitem__``.
+        return super().__iter__()
+
+
 def settings(options: RunOptions) -> dict[str, Any]:
     """Return the settings of a run under their names in Ansible, for the ``config`` lookup."""
     return {

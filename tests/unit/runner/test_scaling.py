@@ -55,8 +55,26 @@ def many_tasks(project: Project, size: int) -> object:
     return project.tasks("- set_fact: {x: 1}\n" * size, hosts="a")
 
 
+def added_hosts(project: Project, size: int) -> object:
+    tasks = f"""
+- add_host: {{name: "new{{{{ item }}}}", groups: [added, "group{{{{ item }}}}"]}}
+  loop: "{{{{ range({size}) | list }}}}"
+- assert: {{that: groups.added | length == {size}}}
+"""
+    return project.tasks(tasks, hosts="a")
+
+
+def grouped_hosts(project: Project, size: int) -> object:
+    tasks = "- group_by: {key: 'group_{{ inventory_hostname }}', parents: grouped}\n"
+    return project.tasks(tasks, hosts="web", inventory=hosts(size))
+
+
 @pytest.mark.parametrize(
-    "run", [looped_include, registered_loop, hostvars, long_template, many_hosts, many_tasks]
+    "run",
+    [
+        *(looped_include, registered_loop, hostvars, long_template, many_hosts, many_tasks),
+        *(added_hosts, grouped_hosts),
+    ],
 )
 def test_twice_the_input_needs_at_most_twice_the_calls(project: Project, run: Run) -> None:
     run(project, 3)  # the first run also imports modules and fills caches
