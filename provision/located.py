@@ -15,6 +15,7 @@ from typing import Any, Self
 
 import yaml
 
+from provision import text_files
 from provision.errors import DataError, Location
 
 _STRING_TAG = "tag:yaml.org,2002:str"
@@ -180,9 +181,11 @@ class _Loader(_BoundedLoader):
 
 
 class _ComposeLoader(_Loader):
-    """Read ``53:53`` and ``yes`` as text, as Docker does, and not as a number and a boolean."""
+    """Read ``53:53``, ``yes``, ``=`` and ``2024-13-45`` as text, as Docker does."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag.endswith((":value", ":timestamp")):
+            node.tag = _STRING_TAG
         if node.tag.endswith((":int", ":float")) and ":" in node.value:
             node.tag = _STRING_TAG
         if node.tag.endswith(":bool") and node.value.lower() not in ("true", "false"):
@@ -320,6 +323,18 @@ def plain_yaml(text: str, file: str) -> Any:
     return _parse(_BoundedLoader, text, file, lambda loader: loader.get_single_data())
 
 
+class _TextLoader(_BoundedLoader):
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if type(node) is yaml.ScalarNode:
+            return node.value
+        return super().construct_object(node, deep)
+
+
+def yaml_as_written(text: str, file: str) -> Any:
+    """Parse a document, but keep each scalar as its text: ``1.20`` does not become 1.2."""
+    return _parse(_TextLoader, text, file, lambda loader: loader.get_single_data())
+
+
 def plain_documents(text: str, file: str) -> list[Any]:
     """Parse all documents in text into built-in types. Raises the errors of parse_yaml."""
 
@@ -334,6 +349,7 @@ def plain_documents(text: str, file: str) -> list[Any]:
 
 
 def _parse(make_loader: Any, text: str, file: str, read: Callable[[Any], Any]) -> Any:
+    text_files.check_size(len(text), file)
     loader = None
     try:
         loader = make_loader(text, file)
@@ -348,6 +364,8 @@ def _parse(make_loader: Any, text: str, file: str, read: Callable[[Any], Any]) -
         ) from None
     except yaml.YAMLError as error:
         raise DataError(f"YAML parsing failed: {error}", at=Location(file)) from None
+    except MemoryError:
+        pass  # The error is raised below, when the values that were read have been freed.
     except RecursionError:
         raise DataError("this YAML nests too deeply", at=Location(file)) from None
     except (ValueError, KeyError, AttributeError, TypeError) as error:
@@ -356,14 +374,20 @@ def _parse(make_loader: Any, text: str, file: str, read: Callable[[Any], Any]) -
     finally:
         if loader is not None:
             loader.dispose()
+    del loader
+    raise DataError(
+        "this machine ran out of memory while it read this file",
+        at=Location(file),
+        hint="split the file, or give provision more memory: YAML needs up to 70 times its size",
+    )
 
 
 def load_yaml(path: Path) -> Any:
     """Read and parse a user's file. Raises DataError if it cannot be read or parsed."""
     try:
-        text = path.read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or str(error)
+        text = text_files.decode(text_files.read_bytes(path), str(path))
+    except OSError as error:
+        reason = error.strerror or str(error)
         raise DataError(f"cannot read this file: {reason}", at=Location(str(path))) from None
     return parse_yaml(text, str(path), trusted=True)
 

@@ -9,6 +9,7 @@ https://docs.ansible.com/ansible/latest/reference_appendices/config.html
 
 from __future__ import annotations
 
+import io
 import os
 import stat
 from collections.abc import Mapping
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from provision import text_files
 from provision.agent.spec import FALSE_WORDS, TRUE_WORDS
 from provision.cli.known_settings import (
     SETTINGS,
@@ -236,10 +238,13 @@ def _read_file(file: Path) -> dict[tuple[str, str], str]:
 
     parser = configparser.ConfigParser(interpolation=None, inline_comment_prefixes=(";",))
     try:
-        parser.read_string(file.read_text(encoding="utf-8"), str(file))
+        text = text_files.decode(text_files.read_bytes(file), str(file), escape=True)
+        parser.read_file(io.StringIO(text, newline=None), str(file))
+    except DataError as error:
+        raise UsageError(error.message, at=error.at, hint=error.hint) from None
     except OSError as error:
         raise UsageError(f"cannot read {file}: {error.strerror}") from None
-    except (configparser.Error, UnicodeDecodeError) as error:
+    except configparser.Error as error:
         line = getattr(error, "lineno", None)
         raise UsageError(
             "this is not a valid ansible.cfg: " + str(error).splitlines()[0],

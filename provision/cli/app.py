@@ -221,6 +221,11 @@ def _explain_unexpected_error(error: Exception) -> tuple[str, str]:
             f"cannot write {error.filename or 'a file'}: {error.strerror}",
             "free disk space, and run the command again; `df -h` shows which disk is full",
         )
+    if isinstance(error, MemoryError):
+        return (
+            "this machine ran out of memory",
+            "give provision more memory, or use smaller files, loops or inventories",
+        )
     return (
         f"provision has a bug: {type(error).__name__}: {error}",
         "run the command again with -vvv, and report its output",

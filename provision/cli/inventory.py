@@ -86,14 +86,27 @@ def configured_inventory(sources: Sequence[str], vault: Vault | None = None) -> 
 @click.option("--list", "mode", flag_value="list", default="list", help="Print JSON. [default]")
 @click.option("--graph", "mode", flag_value="graph", help="Print a tree of groups and hosts.")
 @click.option("--host", "name", metavar="HOST", help="Print the variables of one host.")
+@click.option(
+    "--playbook-dir",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    metavar="FOLDER",
+    help="Also read the group_vars and host_vars in this folder. [default: the current folder]",
+)
 @common_options
 @click.pass_context
-def inventory(ctx: click.Context, /, sources: tuple[str, ...], mode: str, name: str | None) -> None:
+def inventory(
+    ctx: click.Context,
+    /,
+    sources: tuple[str, ...],
+    mode: str,
+    name: str | None,
+    playbook_dir: Path | None = None,
+) -> None:
     """Show an inventory in the format of `ansible-inventory`."""
     from provision.inventory.export import as_graph, as_list
 
     loaded_inventory = configured_inventory(list(sources) or default_sources(settings(ctx)))
-    loaded_inventory.load_adjacent(Path.cwd())
+    loaded_inventory.load_adjacent(playbook_dir or Path.cwd())
     if name is not None:
         _print_json(loaded_inventory.variables(_host(loaded_inventory, name)))
     elif mode == "graph":

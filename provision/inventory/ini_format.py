@@ -11,12 +11,14 @@ import shlex
 import warnings
 from typing import Any
 
+from provision import text_files
 from provision.errors import InventoryError, Location, did_you_mean
 from provision.inventory.model import Group, InventoryData
 from provision.located import LocatedStr
 
 _SECTION = r"\[(?P<name>[^:\]\s]+)(?::(?P<kind>[^\]\s]*))?\]\s*(?:[#;].*)?"
 _CHILD = r"(?P<name>[^\s#;:]+)\s*(?:[#;].*)?"
+_NOT_UTF_8 = re.compile("[\udc80-\udcff]")
 _KINDS = ("hosts", "vars", "children")
 _SECTION_HINT = "use [group], [group:vars], or [group:children]"
 
@@ -53,6 +55,8 @@ class _Reader:
             if not line or line[0] in "#;":
                 continue
             at = Location(self.file, number, len(raw) - len(raw.lstrip()) + 1)
+            if _NOT_UTF_8.search(line):
+                raise text_files.not_utf_8(at)
             if line.startswith("[") and (section := re.fullmatch(_SECTION, line)):
                 self._begin_section(section["name"], section["kind"] or "hosts", at)
             elif line.startswith("[") and line.endswith("]") and self.kind != "hosts":

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from provision import deprecation
-from provision.errors import InventoryError, Location
+from provision import deprecation, text_files
+from provision.errors import DataError, InventoryError, Location
 from provision.inventory.model import Group, Host, InventoryData
 from provision.inventory.patterns import Matcher, split_pattern
 from provision.inventory.variable_files import VariableFolder
@@ -123,19 +123,20 @@ class Inventory:
         return self._add_host(name, groups, variables)
 
     def _add_host(self, name: str, groups: Iterable[str], variables: Mapping[str, Any]) -> bool:
-        size_before = self._size()
         is_new = name not in self.hosts
         host = self._data.host(name)
+        size_before = self._size([host])
         if is_new:  # as in Ansible, `all` lists it before the hosts of the child groups
             self.groups["all"].add_host(host)
-        for group in groups:
-            self._data.group(group).add_host(host)
+        own_groups = [self._data.group(group) for group in groups]
+        for group in own_groups:
+            group.add_host(host)
         changed = any(
             key not in host.vars or host.vars[key] != value for key, value in variables.items()
         )
         host.vars.update(variables)
-        self._update()
-        return changed or size_before != self._size()
+        self._update([host], own_groups)
+        return is_new or changed or size_before != self._size([host])
 
     def add_group(self, name: str, hosts: Iterable[str] = (), parents: Iterable[str] = ()) -> bool:
         """Add a group or extend it, for the module group_by.
@@ -151,25 +152,28 @@ class Inventory:
         return self._add_group(name, hosts, parents)
 
     def _add_group(self, name: str, hosts: Iterable[str], parents: Iterable[str]) -> bool:
-        size_before = self._size()
+        count_before = len(self.hosts), len(self.groups)
         group = self._data.group(name)
-        for parent in parents:
-            if parent != "all":
-                self._data.add_child(self._data.group(parent), group)
-        for host in map(self._data.host, hosts):
+        members = [self._data.host(host) for host in hosts]
+        size_before = self._size([group, *members])
+        parent_groups = [self._data.group(parent) for parent in parents if parent != "all"]
+        for parent in parent_groups:
+            self._data.add_child(parent, group)
+        for host in members:
             if group not in host.all_groups():
                 group.add_host(host)
-        self._update()
-        return size_before != self._size()
+        self._update(members, [group, *parent_groups])
+        is_new = count_before != (len(self.hosts), len(self.groups))
+        return is_new or size_before != self._size([group, *members])
 
-    def _size(self) -> tuple[int, int, int]:
-        """Return the number of hosts, of groups, and of their relations."""
-        relations = sum(
-            len(group.children) + len(group.hosts)
-            for group in self.groups.values()
-            if group.name not in ("all", "ungrouped")
+    @staticmethod
+    def _size(members: Iterable[Host | Group]) -> int:
+        """Return how many groups directly contain these members, without the automatic groups."""
+        return sum(
+            group.name not in ("all", "ungrouped")
+            for member in members
+            for group in (member.groups if isinstance(member, Host) else member.parents)
         )
-        return len(self.hosts), len(self.groups), relations
 
     @deprecation.keywords(store="data")
     def replace(self, data: InventoryData) -> None:
@@ -262,18 +266,20 @@ class Inventory:
             }
         return self._groups_map
 
-    def _update(self) -> None:
-        """Complete the relations of groups after a change, and clear the caches."""
-        self._data.complete()
+    def _update(self, hosts: list[Host] | None = None, groups: list[Group] | None = None) -> None:
+        """Complete the relations of the changed hosts and groups, and clear the caches."""
+        self._data.complete(hosts, groups)
         self._variables.clear()
         self._groups_map = None
 
 
 def _read_limit_file(path: Path) -> list[str]:
     try:
-        lines = path.read_text(encoding="utf-8").splitlines()
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or "it is not UTF-8 text"
+        lines = text_files.decode(text_files.read_bytes(path), str(path)).splitlines()
+    except DataError as error:
+        raise InventoryError(error.message, at=error.at, hint=error.hint) from None
+    except OSError as error:
+        reason = error.strerror
         if isinstance(error, IsADirectoryError):
             reason = "it must be a file"
         raise InventoryError(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -87,7 +87,7 @@ class Group:
 
     def add_child(self, child: Group) -> None:
         """Add a child group. The caller has checked that this does not form a cycle."""
-        if child in self.children:
+        if self in child.parents:
             return
         self.children.append(child)
         child.parents.append(self)
@@ -222,21 +222,30 @@ class InventoryData:
         variables.update(other)
         return variables
 
-    def complete(self) -> None:
-        """Add groups without a parent to ``all``, and hosts without a group to ``ungrouped``."""
+    def complete(
+        self, hosts: Collection[Host] | None = None, groups: Collection[Group] | None = None
+    ) -> None:
+        """Add groups without a parent to ``all``, and hosts without a group to ``ungrouped``.
+
+        Parameters:
+            hosts, groups: those that have changed since the last call. The default is all.
+        """
+        hosts = self.hosts.values() if hosts is None else hosts
+        groups = self.groups.values() if groups is None else groups
         all_group, ungrouped = self.groups["all"], self.groups["ungrouped"]
-        for group in self.groups.values():
+        for group in groups:
             if group is not all_group and not group.parents:
                 all_group.add_child(group)
-        for host in self.hosts.values():
+        for host in hosts:
             if any(group not in (all_group, ungrouped) for group in host.groups):
                 ungrouped.remove_host(host)
             else:
                 ungrouped.add_host(host)
-        for name in self.groups.keys() & self.hosts.keys():
-            warning = f"'{name}' is the name of a group and of a host: patterns select the host"
-            if warning not in self.warnings:
-                self.warnings.append(warning)
+        for name in (*(host.name for host in hosts), *(group.name for group in groups)):
+            if name in self.groups and name in self.hosts:
+                warning = f"'{name}' is the name of a group and of a host: patterns select the host"
+                if warning not in self.warnings:
+                    self.warnings.append(warning)
 
     name_hosts = deprecation.attribute("add_entry")
     relate = deprecation.attribute("add_child")

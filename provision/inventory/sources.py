@@ -11,7 +11,7 @@ from provision.inventory.ini_format import read_ini
 from provision.inventory.inventory import Inventory
 from provision.inventory.model import InventoryData
 from provision.inventory.script import is_script, read_script, read_with_ansible
-from provision.inventory.variable_files import read_text
+from provision.inventory.variable_files import read_source
 from provision.inventory.vault import Vault
 from provision.inventory.yaml_format import PluginNeeded, read_yaml
 from provision.located import parse_yaml
@@ -153,7 +153,7 @@ def _is_ignored(entry: Path) -> bool:
 
 def _read_file(path: Path, data: InventoryData, vault: Vault | None) -> None:
     try:
-        text = read_text(path, vault)
+        text = read_source(path, vault, escape=path.suffix not in YAML_EXTENSIONS)
         if path.suffix in YAML_EXTENSIONS:
             read_yaml(parse_yaml(text, str(path), trusted=True), str(path), data)
         elif path.suffix or _INI_SECTION.search(text):
@@ -170,7 +170,7 @@ def _read_unknown_format(text: str, file: str, data: InventoryData) -> None:
     """Read a file without extension or INI section: as YAML if it is a mapping, or else as INI."""
     try:
         parsed = parse_yaml(text, file, trusted=True)
-    except DataError:
+    except DataError:  # also for a comment that is not UTF-8
         parsed = None
     if isinstance(parsed, dict):
         read_yaml(parsed, file, data)

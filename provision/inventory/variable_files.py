@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from provision import text_files
 from provision.errors import DataError, InventoryError, Location
 from provision.inventory.vault import Vault, is_encrypted
 from provision.located import parse_yaml
@@ -42,18 +43,9 @@ def read_text(path: Path, vault: Vault | None, encoding: str = "utf-8") -> str:
     Raises:
         DataError: the file cannot be read or decrypted, or is not text in this encoding.
     """
-    at = Location(str(path))
-    try:
-        content = path.read_bytes()
-    except (OSError, ValueError) as error:  # ValueError: the name contains a null byte
-        reason = getattr(error, "strerror", None) or error
-        raise DataError(f"cannot read this file: {reason}", at=at) from None
-    if is_encrypted(content):
-        try:
-            return (vault or Vault({})).decrypt(content)
-        except DataError as error:
-            error.at = at
-            raise
+    content = _read(path, vault, Path.read_bytes)
+    if isinstance(content, str):
+        return content
     try:
         return content.decode("utf-8-sig" if encoding == "utf-8" else encoding)
     except UnicodeDecodeError as error:
@@ -62,7 +54,39 @@ def read_text(path: Path, vault: Vault | None, encoding: str = "utf-8") -> str:
             f"this file is not {encoding.upper()} text", at=Location(str(path), line)
         ) from None
     except LookupError:
-        raise DataError(f"there is no encoding '{encoding}'", at=at) from None
+        raise DataError(f"there is no encoding '{encoding}'", at=Location(str(path))) from None
+
+
+def read_source(path: Path, vault: Vault | None, *, escape: bool = False) -> str:
+    """Return the text of a file that will be parsed, decrypted if necessary.
+
+    Parameters:
+        escape: as for ``text_files.decode``.
+
+    Raises:
+        DataError: the file cannot be read, decrypted or decoded, or is too large.
+    """
+    content = _read(path, vault, text_files.read_bytes)
+    if isinstance(content, str):
+        return content
+    return text_files.decode(content, str(path), escape=escape)
+
+
+def _read(path: Path, vault: Vault | None, read: Callable[[Path], bytes]) -> bytes | str:
+    """Return the bytes of a file, or its text if it is encrypted."""
+    at = Location(str(path))
+    try:
+        content = read(path)
+    except (OSError, ValueError) as error:  # ValueError: the name contains a null byte
+        reason = getattr(error, "strerror", None) or error
+        raise DataError(f"cannot read this file: {reason}", at=at) from None
+    if not is_encrypted(content):
+        return content
+    try:
+        return (vault or Vault({})).decrypt(content)
+    except DataError as error:
+        error.at = at
+        raise
 
 
 def read_yaml(path: Path, vault: Vault | None) -> Any:
@@ -71,7 +95,7 @@ def read_yaml(path: Path, vault: Vault | None) -> Any:
     Raises:
         DataError: the file cannot be read or decrypted, or is not YAML.
     """
-    return parse_yaml(read_text(path, vault), str(path), trusted=True)
+    return parse_yaml(read_source(path, vault), str(path), trusted=True)
 
 
 class VariableFolder:

@@ -27,7 +27,10 @@ def read_yaml(data: Any, file: str, inventory: InventoryData) -> None:
         InventoryError: the data is not a mapping of groups, or a group has an unknown key.
     """
     at = location_of(data) or Location(file, 1, 1)
-    if not isinstance(data, dict) or not data:
+    if data is None or data == {}:
+        inventory.warnings.append(f"the inventory {file} is empty")
+        return
+    if not isinstance(data, dict):
         raise InventoryError(
             f"a YAML inventory must be a mapping of groups, not a {type_name(data)}",
             at=at,
