@@ -42,6 +42,7 @@ class TaskContext:
         delegate: The host that runs the task instead of ``host``.
         before_call: Called with each request before it is sent, or with None by an action that
             makes several calls. `strategies.pipelining` uses it.
+        given_args: The arguments before validation, for Ansible's module of the same name.
         opened: The session, once a call has opened it.
     """
 
@@ -67,6 +68,7 @@ class TaskContext:
     delegate: str | None = None
     before_call: Callable[[Request | None], None] | None = None
     opened: Session | None = None
+    given_args: Mapping[str, Any] = field(default_factory=dict)
     _connection: Connection | None = None
 
     @property

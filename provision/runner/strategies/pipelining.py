@@ -88,7 +88,7 @@ class PipeliningExecutor(TaskExecutor):
         if self.preparation.false_condition(scope) is not None:
             return None
         context = self.preparation.context(scope, variables)
-        return None if context.check and not self.spec.check_mode else context
+        return None if context.check and not context.spec.check_mode else context
 
     def send(self, context: TaskContext, request: Request) -> None:
         """Send the call of a task without a loop."""
@@ -99,18 +99,27 @@ class PipeliningExecutor(TaskExecutor):
         if len(items) < 2 or not _are_independent(self.task, self.spec, self.scope):
             yield from items
             return
-        calls = map(self._send_item, items)
+        calls = self._send_items(items)
         pending = deque(itertools.islice(calls, MAX_PENDING_CALLS))
         for item in items:
             pending.extend(itertools.islice(calls, 1))
             self._context, self._reply = pending.popleft()
             yield item
 
-    def _send_item(self, item: Item) -> tuple[TaskContext | None, Future[Reply] | None]:
-        with contextlib.suppress(Exception):  # it is raised again when it is the item's turn
-            if context := self.prepare(item.variables):
-                return context, context.submit(context.request(self.task.action, context.args))
-        return None, None
+    def _send_items(
+        self, items: list[Item]
+    ) -> Iterator[tuple[TaskContext | None, Future[Reply] | None]]:
+        """Yield the call of each item. From one that needs Ansible's module on, send none."""
+        is_sending = True
+        for item in items:
+            context = reply = None
+            with contextlib.suppress(Exception):  # it is raised again when it is the item's turn
+                if is_sending and (prepared := self.prepare(item.variables)):
+                    is_sending = prepared.spec is self.spec
+                    if is_sending:
+                        request = prepared.request(self.task.action, prepared.args)
+                        context, reply = prepared, prepared.submit(request)
+            yield context, reply
 
     def _run_attempts(self, scope: Scope, item: Mapping[str, Any]) -> Result:
         if self._context is None:
@@ -291,6 +300,8 @@ class _Captured(Exception):
 
 def _request_of(context: TaskContext, pending: set[str]) -> Request:
     """Return the request that a task sends. Raises _MustWait if it sends several."""
+    if isinstance(context.spec, ForeignSpec):
+        raise _MustWait
     action = controller_part(context.task, context.spec)
     if action is None:
         return context.request(context.task.action, context.args)

@@ -8,31 +8,32 @@ from typing import Any
 from provision.agent.spec import ArgumentError, Spec
 from provision.errors import Location, TaskFailed, TemplateError
 from provision.located import location_of
+from provision.playbook import reference
 from provision.playbook.arguments import ARGS_TEMPLATE, RAW_PARAMS, is_whole_template
 from provision.playbook.foreign import ForeignSpec
 from provision.playbook.model import Settings, Task
 from provision.playbook.settings import module_defaults_for
-from provision.runner.play.state import PlayState
+from provision.runner.play.state import Arguments, PlayState
 from provision.templating import OMIT, Scope, Templar, UndefinedVariable, is_template
 
 
-def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> dict[str, Any]:
-    """Render and validate a task's arguments, with canonical names and default values.
+def prepare_arguments(task: Task, spec: Spec, scope: Scope, play: PlayState) -> Arguments:
+    """Render and validate a task's arguments.
 
     Raises:
         TemplateError: An argument cannot be rendered.
         TaskFailed: The module does not accept an argument.
     """
     if isinstance(spec, ForeignSpec) and spec.refusal:  # the task fails for that reason
-        return {}
+        return Arguments(spec, {}, {})
     cached_args = play.constant_args.get(task)
     if cached_args is not None:
-        return dict(cached_args)
+        return cached_args
     sources = _sources(task.args, spec)
     if task.settings.module_defaults == () and len(sources) == 1 and not is_template(task.args):
         args = _validate(task, spec, dict(task.args or {}), play)
         play.constant_args[task] = args
-        return dict(args)
+        return args
     arguments: dict[str, Any] = {}
     defaults = module_defaults_for(task.action, task.settings, play.run.catalog)
     templar = play.run.templar
@@ -86,23 +87,27 @@ def _sources(args: Any, spec: Spec) -> list[Any]:
     return [*templates, {key: args[key] for key in args if key not in keys}]
 
 
-def _validate(task: Task, spec: Spec, arguments: dict[str, Any], play: PlayState) -> dict[str, Any]:
+def _validate(task: Task, spec: Spec, given: dict[str, Any], play: PlayState) -> Arguments:
     """Validate arguments. Some actions, such as set_fact, accept additional names."""
+    catalog, arguments = play.run.catalog, given
     if task.action == "assert" and arguments.get("that", "") is None:
         arguments["that"] = ""  # The condition is empty, not missing.
     extra_args: dict[str, Any] = {}
-    if play.run.catalog.is_open_ended(spec):
+    if catalog.is_open_ended(spec):
         declared_names = {name for param in spec.params for name in (param.name, *param.aliases)}
         extra_args = {
             name: value for name, value in arguments.items() if name not in declared_names
         }
         arguments = {name: value for name, value in arguments.items() if name in declared_names}
     try:
-        return {**extra_args, **spec.validate(arguments)}
+        return Arguments(spec, {**extra_args, **spec.validate(arguments)}, given)
     except ArgumentError as error:
+        if (other := reference.accepting(spec, given, error, catalog)) is not None:
+            return Arguments(other, given, given)
         at = location_of(task.args.get(error.param)) if isinstance(task.args, dict) else None
         message = error.message.removeprefix(f"{spec.name}: ")
-        raise TaskFailed(message, at=at or task.at, hint=error.hint) from None
+        hint = reference.hint_for(spec, error, catalog)
+        raise TaskFailed(message, at=at or task.at, hint=hint) from None
 
 
 def environment_of(

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
+from provision.agent.task import UNSUPPORTED
 from provision.errors import (
     MissingFile,
     PlaybookError,
@@ -15,6 +17,7 @@ from provision.errors import (
     TemplateError,
     Unreachable,
 )
+from provision.playbook import reference
 from provision.playbook.catalog import INCLUDES
 from provision.playbook.foreign import ForeignSpec
 from provision.runner import outcome as results
@@ -25,7 +28,7 @@ from provision.runner.events import ItemFinished, Retrying, Status
 from provision.runner.keywords import render_bool
 from provision.runner.outcome import Outcome, Result
 from provision.runner.play.cursor import Step
-from provision.runner.play.state import PlayState
+from provision.runner.play.state import Arguments, PlayState
 from provision.runner.task import check_mode, conditions
 from provision.runner.task.loops import Item, combine, items_of
 from provision.runner.task.preparation import TaskPreparation
@@ -205,9 +208,10 @@ class TaskExecutor:
             return results.skipped_by(condition)
         scope = self.preparation.delegate_scope(scope, item)
         context = self.preparation.context(scope, item)
-        args = dict(context.args)
-        if context.check and not self.spec.check_mode and controller_part(task, self.spec) is None:
-            return results.skipped_in_check_mode(self.spec)
+        spec = context.spec
+        arguments = Arguments(spec, dict(context.args), context.given_args)
+        if context.check and not spec.check_mode and controller_part(task, spec) is None:
+            return results.skipped_in_check_mode(spec)
         retries = DEFAULT_RETRIES if task.until else 0
         if task.retries is not None:
             retries = max(0, int(self.preparation.number("retries", task.retries, 0, scope)))
@@ -230,7 +234,7 @@ class TaskExecutor:
                 )
             )
             context.sleep(delay if delay >= 0 else 1.0)
-            context = self.preparation.context(scope, item, args)
+            context = self.preparation.context(scope, item, arguments)
         result.update(attempts=retries, failed=True)
         return result
 
@@ -241,12 +245,14 @@ class TaskExecutor:
             number: The number of the attempt, if the task may have several.
         """
         task = self.task
-        if not isinstance(self.spec, ForeignSpec):  # its secret arguments are unknown here
+        if not isinstance(context.spec, ForeignSpec):  # its secret arguments are unknown here
             self._censor.arguments = context.args
         try:
             result = self._call(context)
             if context.poll:
                 result = background.wait_for_job(context, result)
+            if result.pop(UNSUPPORTED, False):
+                result = self._call_reference(context, result)
         except TaskFailed as error:
             result = results.failure(error)
         if "failed" not in result and not result.get("skipped"):
@@ -261,8 +267,21 @@ class TaskExecutor:
 
     def _call(self, context: TaskContext) -> Result:
         """Run the task's action on the controller, or call its module on the node."""
-        action = controller_part(self.task, self.spec)
+        action = controller_part(self.task, context.spec)
         return action(context) if action else context.call(self.task.action, context.args)
+
+    def _call_reference(self, context: TaskContext, refusal: Result) -> Result:
+        """Run Ansible's module for a task that the node has found to be unsupported."""
+        spec = reference.find(context.spec, self._run.catalog)
+        if spec is None:
+            if hint := reference.install_hint(context.spec):
+                refusal["msg"] = f"{refusal['msg']}; {hint}"
+            return refusal
+        context = replace(context, spec=spec, args=dict(context.given_args))
+        action = controller_part(self.task, spec)
+        assert action is not None
+        result = action(context)
+        return background.wait_for_job(context, result) if context.poll else result
 
     def _collect_variables(self, result: Result, context: TaskContext) -> None:
         """Record the variables that a result sets. The rest of the task sees them at once."""

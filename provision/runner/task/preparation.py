@@ -19,7 +19,7 @@ from provision.runner.events import Output
 from provision.runner.keywords import render_bool, render_number
 from provision.runner.outcome import Outcome
 from provision.runner.play.cursor import Step
-from provision.runner.play.state import PlayState
+from provision.runner.play.state import Arguments, PlayState
 from provision.runner.task import conditions
 from provision.runner.task.arguments import environment_of, prepare_arguments
 from provision.runner.variables.layers import Layers
@@ -69,13 +69,13 @@ class TaskPreparation:
         return task, spec
 
     def context(
-        self, scope: Scope, item: Mapping[str, Any], args: Mapping[str, Any] | None = None
+        self, scope: Scope, item: Mapping[str, Any], arguments: Arguments | None = None
     ) -> TaskContext:
         """Render and validate the task's keywords and arguments.
 
         Parameters:
             item: The variables of the loop's item.
-            args: The arguments of the previous attempt, which are reused instead of rendered again.
+            arguments: Those of the previous attempt, which are reused instead of rendered again.
 
         Raises:
             TaskFailed, TemplateError: A keyword or an argument is invalid.
@@ -83,15 +83,17 @@ class TaskPreparation:
         task, settings, options = self.task, self.task.settings, self._run.options
         for error in settings.keyword_errors:
             raise TaskFailed(error.message, at=error.at, hint=error.hint)
-        args = prepare_arguments(task, self.spec, scope, self._play) if args is None else dict(args)
+        arguments = arguments or prepare_arguments(task, self.spec, scope, self._play)
+        args = dict(arguments.validated)
         self.censor.add_secrets(self.spec.secrets(args))
         context = TaskContext(
             play=self._play,
             host=self._host,
             task=task,
-            spec=self.spec,
+            spec=arguments.spec,
             scope=scope,
             args=args,
+            given_args=arguments.given,
             check=render_bool(settings.check_mode, scope, self._templar, options.check),
             diff=render_bool(settings.diff, scope, self._templar, options.diff),
             outcome=self._outcome,
