@@ -14,6 +14,7 @@ CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
 NODE_WORKERS := 4
+SCALE := 10
 VMS := 3
 VM_TESTS := tests/vm
 # Run a command with access to the Docker Engine, even if the user joined its group after the login.
@@ -25,7 +26,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-fast test-long lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-startup \
+.PHONY: help demo down test test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-startup \
 	bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -49,10 +50,13 @@ down: ## Remove the cluster of `make demo`
 
 test: test-prerequisites ## Run everything that CI runs
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
-	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/contract tests/unit
+	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/differential tests/contract tests/unit
 
 test-long: node-image ## Run the test files that have slow scenarios, including those scenarios
 	$(PYTEST_ON_NODES) $$(grep -rl --include='test_*.py' 'mark\.long' tests)
+
+test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
+	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential
 
 lint: $(VENV)/.installed ## Check formatting, types, import layers, security and documentation
 	$(VENV)/bin/ruff format --check .
@@ -71,7 +75,7 @@ test-fast: $(VENV)/.installed ## Run the fastest checks and unit tests
 	$(PYTHON) -m pytest $(FAST_TESTS) --hypothesis-profile fast -n $(WORKERS) -q
 
 unit: $(VENV)/.installed ## Run the tests that need no nodes
-	$(PYTHON) -m pytest tests/unit tests/compat tests/contract -n $(WORKERS) -q
+	$(PYTHON) -m pytest tests/unit tests/compat tests/differential tests/contract -n $(WORKERS) -q
 
 compat: test-prerequisites ## Compare provision and the recorded results with ansible-playbook
 	$(WITH_ENGINE) $(PYTHON) -m pytest tests/compat tests/integration/compat -n $(WORKERS) -q --ansible=verify
