@@ -101,7 +101,10 @@ class Settings:
         """Return the current folder's provision.yaml, whichever cluster it declares."""
         from provision.cluster.project_file import read_project_file
 
-        return read_project_file(Path.cwd())
+        file = read_project_file(Path.cwd())
+        for warning in file.warnings:
+            click.echo(f"warning: {clean(warning)}", err=True)
+        return file
 
     @cached_property
     def default(self) -> str:

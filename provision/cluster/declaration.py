@@ -16,6 +16,9 @@ from provision.machines.state import ClusterState, check_types
 MIN_MEMORY = 512
 """The memory in MiB that systemd, dockerd and a Consul server need together."""
 
+MAX_NODES = 2000
+"""The size limit of a cluster. Commands keep a connection to each node."""
+
 FIRST_NAMED_INDEX = 101
 """The index of the first machine with a custom name. The address of a machine depends on its index,
 so the lower indexes stay free for new numbered nodes."""
@@ -299,5 +302,10 @@ def with_each_node(
 
 
 def impossible_node_count(count: int) -> UsageError:
-    """Return the error for a cluster with too few nodes."""
+    """Return the error for a cluster with too few or too many nodes."""
+    if count > MAX_NODES:
+        return UsageError(
+            f"a cluster cannot have {count} nodes, because the limit is {MAX_NODES}",
+            hint="use fewer nodes, or several clusters",
+        )
     return UsageError(f"a cluster cannot have {count} nodes", hint="set nodes to at least 1")

@@ -8,9 +8,13 @@ from dataclasses import dataclass
 from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import Declaration
 from provision.errors import MachineError, UsageError
+from provision.machines import subnets
 from provision.machines.driver import INCOMPLETE
 from provision.machines.registry import choose_driver, get_driver
 from provision.machines.store import ClusterState, ClusterStore
+
+_SUBNET_DRIVERS = (None, "docker", "vagrant")
+"""The drivers that derive the address of a machine from its index. None selects one of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +48,8 @@ def select_driver(
         UsageError: another driver has created machines, or no driver works.
     """
     requested = None if driver == "auto" else driver
+    if declaration.numbered and (requested or (state and state.driver)) in _SUBNET_DRIVERS:
+        subnets.require_room(declaration.subnet, declaration.numbered[-1].index)
     if state is None or (state.driver == "static" and not state.machines):
         return DriverChoice(*_new_driver(declaration, requested, options))
     if state.machines:

@@ -13,6 +13,7 @@ from typing import Any
 
 from provision.cluster.declaration import (
     FIRST_NAMED_INDEX,
+    MAX_NODES,
     Declaration,
     DeclaredNode,
     NodeDefaults,
@@ -99,6 +100,8 @@ def apply(
     existing = present if has_machines else None
     defaults = _defaults(request, present, existing)
     numbered = _numbered_nodes(request, cluster, present, existing, defaults)
+    if (total := len(numbered) + len(request.named)) > MAX_NODES:
+        raise impossible_node_count(total)
     numbered = _with_releases(numbered, request, cluster, existing)
     nodes = _with_named_nodes(numbered, request, present, existing)
     if not nodes:
@@ -195,7 +198,7 @@ def _numbered_nodes(
     count = request.nodes
     if count is None:
         count = len(known) if present or request.named else DEFAULT_NODES
-    if count < 0:
+    if not 0 <= count <= MAX_NODES:
         raise impossible_node_count(count)
     numbers = list(known)[:count]
     free_numbers = (number for number in itertools.count(1) if number not in known)

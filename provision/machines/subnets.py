@@ -50,9 +50,29 @@ def address(subnet: ipaddress.IPv4Network, index: int) -> str:
         raise UsageError(
             f"subnet {subnet} is too small: it has addresses for {capacity} machines, "
             f"and machine {index} would need .{offset}",
-            hint="use a larger one, such as a /24",
+            hint=f"use a larger one, such as a /{_prefix_for(index)}",
         )
     return str(subnet[offset])
+
+
+def require_room(subnet: str | None, index: int) -> None:
+    """Check that a machine's index fits into a subnet, or into one that provision would select.
+
+    Raises:
+        UsageError: the subnet is invalid or too small.
+    """
+    if subnet:
+        address(parse(subnet), index)
+    elif index > (capacity := 2**8 - 2 - FIRST_HOST):
+        raise UsageError(
+            f"a cluster of {index} machines needs a subnet of its own, because the default /24 has "
+            f"addresses for {capacity}",
+            hint=f"set subnet to a free /{_prefix_for(index)}, or use fewer nodes",
+        )
+
+
+def _prefix_for(index: int) -> int:
+    return min(24, 32 - (FIRST_HOST + index + 1).bit_length())
 
 
 def collision(subnet: ipaddress.IPv4Network, used: UsedNetworks) -> str | None:

@@ -58,6 +58,10 @@ settings, from the current folder, and only if the file declares the selected cl
 All keys are optional, and an unknown key is an error. No value is evaluated as a template. `init`
 prints the path of a JSON Schema, with which editors complete and check the file.
 
+Write versions with quotes, because YAML reads `1.20` as the number 1.2. provision refuses such a
+number for a key that takes text, keeps its text for a role's variable that takes text, and warns
+about it in other variables. A leading zero does not make the number of a key octal.
+
 ## Precedence
 
 The first of these that has a value wins:

@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 import yaml
 
+from provision.cluster.declaration import MAX_NODES
+from provision.cluster.plan import plan
 from provision.cluster.project_file import FILE, SCHEMA, read_project_file, stored_variables
-from provision.errors import DataError
+from provision.errors import DataError, UsageError
 from provision.machines.store import ClusterStore
 from provision.resources import resource
 
@@ -80,6 +82,48 @@ def test_variables_are_stored_until_a_file_removes_them(tmp_path: Path) -> None:
     assert stored_variables(store) == {}
 
 
+def test_numbers_mean_what_the_user_wrote(tmp_path: Path) -> None:
+    project = read(
+        tmp_path,
+        """
+nodes: 010
+memory: 01024
+driver_options: {tag: 1.20}
+docker: {environment: {LEVEL: 0.50, COUNT: 3}}
+variables: {consul_version: 1.20, file_mode: 0644, ratio: 1.5, app: {version: 2.10}}
+""",
+    )
+    assert project.shape == {"nodes": 10, "memory": 1024}
+    assert project.driver_options == {"tag": "1.20"}
+    assert project.variables == {
+        "docker_environment": {"LEVEL": "0.50", "COUNT": 3},
+        "consul_version": "1.20",
+        "file_mode": 0o644,
+        "ratio": 1.5,
+        "app": {"version": 2.1},
+    }
+    (warning,) = project.warnings
+    assert "variables.app.version as the number 2.1;" in warning
+    assert warning.endswith('"2.10"')
+
+
+@pytest.mark.parametrize(
+    ("options", "message", "hint"),
+    [
+        ({"nodes": 100_000}, f"the limit is {MAX_NODES}", "fewer nodes"),
+        ({"nodes": 245}, "has addresses for 244", "/23"),
+        ({"nodes": 300, "subnet": "10.9.0.0/24"}, "is too small", "/23"),
+        ({"subnet": "10.0.0.0/33"}, "is not an IPv4 network", ""),
+    ],
+)
+def test_plan_refuses_nodes_that_cannot_have_an_address(
+    tmp_path: Path, options: dict[str, Any], message: str, hint: str
+) -> None:
+    with pytest.raises(UsageError, match=message) as caught:
+        plan(tmp_path, "lab", options, driver="docker")
+    assert hint in caught.value.hint
+
+
 def test_a_folder_without_the_file_declares_nothing(tmp_path: Path) -> None:
     assert read_project_file(tmp_path).shape == {}
     assert read(tmp_path, "# nothing yet\n").name is None
@@ -94,6 +138,18 @@ def test_a_folder_without_the_file_declares_nothing(tmp_path: Path) -> None:
         ("consul_dns: true", "no setting 'consul_dns'", "`consul: {dns: VALUE}`"),
         ("monitoring_port: 1", "no setting", "`variables: {monitoring_port: VALUE}`"),
         ("consul: {version: 1.21}", "consul.version must be text", 'version: "1.21"'),
+        ("docker: {version: 28.10}", "docker.version must be text", 'version: "28.10"'),
+        ("consul: {datacenter: no}", "consul.datacenter must be text", 'datacenter: "no"'),
+        ("servers: [1.20]", "servers 1 must be text", '"1.20" with quotes'),
+        ("subnet: 10.0.0.0/33", "not a network", "10.20.0.0/24"),
+        ("networks: [{name: a, subnet: 10.0.0.0/33}]", "networks 1.subnet cannot be", ""),
+        ("networks: [{name: a}, {name: a}]", "two networks with the name 'a'", ""),
+        ("swarm: {default_addr_pool: [banana]}", "'banana'", ""),
+        ("swarm: {subnet_size: 99}", "swarm.subnet_size cannot be 99", "at most 29"),
+        ("swarm: {certificate_hours: -1}", "cannot be -1", "at least 0"),
+        ("cpus: .nan", "not a number of CPUs", ""),
+        ("nodes: 1:30", "nodes must be a number", "digits"),
+        ("nodes: 100000", "nodes cannot be 100000", f"at most {MAX_NODES}"),
         ("nodes: three", "nodes must be a number", ""),
         ("nodes: true", "nodes must be a number", ""),
         ("networks: [{subnet: 10.0.0.0/8}]", "networks 1 needs 'name'", ""),
