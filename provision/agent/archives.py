@@ -106,18 +106,18 @@ _OTHER_COMPRESSIONS = (
     (b"\x89LZO", "lzop"),
     (b"\x1f\x9d", "compress"),
 )
-_HANDLERS = (
-    (b"\x1f\x8b", "TgzArchive"),
-    (b"BZh", "TarBzipArchive"),
-    (b"\xfd7zXZ", "TarXzArchive"),
-    (b"PK", "ZipArchive"),
-)
+_MAGIC_NUMBERS = {"gz": b"\x1f\x8b", "bz2": b"BZh", "xz": b"\xfd7zXZ", "zip": b"PK\x03\x04"}
+
+
+def format_of(source: Source) -> str:
+    """Return one of `FORMATS`, judging by the first bytes. Raises OSError."""
+    head = _head(source)
+    return next((kind for kind, magic in _MAGIC_NUMBERS.items() if head.startswith(magic)), "tar")
 
 
 def handler(source: Source) -> str:
-    """Return Ansible's name for the handler of this archive type. Raises OSError."""
-    head = _head(source)
-    return next((name for magic, name in _HANDLERS if head.startswith(magic)), "TarArchive")
+    """Return the name of the handler that Ansible reports for this archive. Raises OSError."""
+    return {"gz": "TgzArchive", "zip": "ZipArchive"}.get(format_of(source), "TarArchive")
 
 
 def _head(source: Source) -> bytes:

@@ -292,7 +292,7 @@ def _same_content(member: Member, path: str) -> bool:
 def write_member(member: Member, path: str, options: Options, dest: str) -> None:
     """Write one member. A directory stays writable. Raises ModuleFailed or OSError."""
     _check_inside(os.path.dirname(path), dest, member)
-    _make_parents(os.path.dirname(path), options)
+    _make_parents(os.path.dirname(path), dest, options)
     with safe_path.pinned_name(path) as name:
         is_directory = os.path.isdir(name) and not os.path.islink(name)
         if member.kind == "directory":
@@ -306,7 +306,8 @@ def write_member(member: Member, path: str, options: Options, dest: str) -> None
             _unlink(name)
             os.symlink(member.target, name)
             os.chown(name, *_owner(member, options), follow_symlinks=False)
-            os.utime(name, (member.mtime, member.mtime), follow_symlinks=False)
+            if not member.in_zip:  # as with unzip
+                os.utime(name, (member.mtime, member.mtime), follow_symlinks=False)
         elif member.kind == "hard":
             target = hard_target(member, dest, options)
             _check_inside(target, dest, member)
@@ -323,12 +324,17 @@ def _unlink(name: str) -> None:
         os.unlink(name)
 
 
-def _make_parents(folder: str, options: Options) -> None:
+def _make_parents(folder: str, dest: str, options: Options) -> None:
     if os.path.isdir(folder):
         return
-    _make_parents(os.path.dirname(folder), options)
+    _make_parents(os.path.dirname(folder), dest, options)
     safe_path.make_directories(folder)
-    permissions.apply(folder, dict(options.args, mode=None, attributes=None), False)
+    mode = options.args["mode"]
+    # The top folder guards the rest, but a mode for files, such as 0644, would lock everyone out.
+    is_top = os.path.dirname(folder) == dest
+    if mode in (None, "") or not is_top or ~modes.parse_mode(mode, 0o755, True) & 0o700:
+        mode = None
+    permissions.apply(folder, dict(options.args, mode=mode, attributes=None), False)
 
 
 def _write_file(member: Member, name: str, options: Options) -> None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import gzip
 import os
+import stat
 import tarfile
 import zipfile
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+from provision.agent import archives
 
 
 @pytest.fixture
@@ -98,3 +101,48 @@ def test_a_file_that_begins_with_zeros_is_compressed_again(call: Any, tmp_path: 
         image.write_bytes(bytes(1024) + content)
         call("archive", path=str(image), remove=True)
         assert gzip.decompress((tmp_path / "disk.img.gz").read_bytes()).endswith(content)
+
+
+def test_an_archive_among_the_removed_files_is_not_replaced(call: Any, tree: Path) -> None:
+    args = {"path": str(tree), "dest": f"{tree}/out.tgz", "remove": True}
+    call("archive", **args)
+    (tree / "new").write_text("new")
+    assert "only copy" in call("archive", **args)["msg"]
+    with tarfile.open(tree / "out.tgz") as archive:
+        assert "tree/a" in archive.getnames()
+    assert (tree / "new").exists()
+
+
+def test_a_file_is_not_its_own_archive(call: Any, tree: Path) -> None:
+    result = call("archive", path=f"{tree}/a", dest=f"{tree}/a", remove=True)
+    assert "choose another dest" in result["msg"] and (tree / "a").read_text() == "a"
+
+
+def test_nothing_is_removed_if_a_file_grows_meanwhile(
+    call: Any, tree: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_archive = archives.write_archive
+
+    def write_then_append(*args: Any) -> None:
+        write_archive(*args)
+        (tree / "sub" / "b.log").write_text("b and more")
+
+    monkeypatch.setattr(archives, "write_archive", write_then_append)
+    result = call("archive", path=str(tree), dest=f"{tree}.tgz", remove=True)
+    assert "b.log changed" in result["msg"]
+    assert (tree / "a").exists() and (tree / "sub" / "b.log").exists()
+
+
+@pytest.mark.parametrize(("kind", "file_type"), [("gz", stat.S_IFSOCK), ("zip", stat.S_IFIFO)])
+def test_what_the_format_cannot_store_is_not_removed(
+    call: Any, tree: Path, kind: str, file_type: int
+) -> None:
+    os.mknod(tree / "special", file_type | 0o600)
+    call("archive", path=str(tree), dest=f"{tree}.out", format=kind, remove=True)
+    assert [path.name for path in tree.iterdir()] == ["special"]
+
+
+def test_another_format_replaces_the_archive(call: Any, tree: Path) -> None:
+    for kind in ("gz", "xz"):
+        assert call("archive", path=str(tree), dest=f"{tree}.out", format=kind)["changed"]
+        assert archives.format_of(f"{tree}.out") == kind
