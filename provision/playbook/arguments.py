@@ -10,6 +10,7 @@ from typing import Any
 from provision.agent.spec import ArgumentError, Spec
 from provision.errors import Location, PlaybookError, did_you_mean
 from provision.located import LocatedDict, LocatedStr, location_of
+from provision.playbook import reference
 from provision.playbook.catalog import IMPORTS, INCLUDES, Catalog
 from provision.playbook.expressions import is_template
 from provision.playbook.foreign import ForeignSpec
@@ -35,7 +36,10 @@ _COMMAND_OPTIONS = frozenset(
 )
 """The options in a command line. All other ``a=b`` words belong to the command."""
 # The name can be a template, for set_fact.
-_KEY = re.compile(r"((?:[A-Za-z_]|\{\{.*?\}\})(?:[A-Za-z0-9_]|\{\{.*?\}\})*)=(.*)", re.DOTALL)
+_KEY = re.compile(r"""((?:[^\s='"\\{]|\{\{.*?\}\})+)=(.*)""", re.DOTALL)
+_SPACES = " \t\r\n"
+# YAML's folded style turns the newline after a backslash into a space.
+_CONTINUATION = re.compile(r"\\(?:\n| (?! ))")
 _ESCAPE = re.compile(
     r"\\(?:U[0-9a-fA-F]{8}|u[0-9a-fA-F]{4}|x[0-9a-fA-F]{2}|N\{[^}]+\}|[\\'\"abfnrtv])"
 )
@@ -89,7 +93,11 @@ def _split_text(
     try:
         return parse_text(text, at, is_option)
     except PlaybookError:
-        if spec.name in _COMMANDS:  # a here-document can contain a single apostrophe
+        # A here-document can contain a single apostrophe. But the command must not run without
+        # a chdir or creates that stands before or after it.
+        words = text.split()
+        pairs = [_KEY.fullmatch(word) for word in (words[0], words[-1])]
+        if spec.name in _COMMANDS and not any(pair and is_option(pair[1]) for pair in pairs):
             return {}, text.strip()
         raise
 
@@ -165,8 +173,11 @@ def validate_arguments(
     try:
         spec.validate(merged, is_template=is_template)
     except ArgumentError as error:
+        if reference.accepting(spec, merged, error, catalog) is not None:
+            return
         param_at = _param_location(spec, args, error.param) or at
-        raise PlaybookError(error.message, at=param_at, hint=error.hint) from None
+        hint = reference.hint_for(spec, error, catalog)
+        raise PlaybookError(error.message, at=param_at, hint=hint) from None
     except (TypeError, ValueError, AttributeError):
         raise PlaybookError(f"{spec.name}: these arguments are malformed", at=at) from None
 
@@ -225,7 +236,7 @@ def parse_text(
     position = 0  # the end of the text parsed so far
     for word_start, end in _split_words(text, at):
         start = word_start
-        if text.startswith("\\\n", start):  # like a shell, ignore an escaped newline
+        if _CONTINUATION.match(text, start):  # like a shell, ignore an escaped newline
             rest.append(text[position:start])
             start = position = start + 2
             if start == end:
@@ -234,13 +245,22 @@ def parse_text(
                 continue
         pair = _KEY.fullmatch(text[start:end])
         if pair and is_option(pair[1]):
-            pairs[pair[1]] = unquote(_ESCAPE.sub(_unescape, pair[2]))
+            pairs[pair[1]] = _read_value(pair[2])
         else:
             rest.append(text[position:end])
         position = end
     # The newline at the end of a command after `shell: |` is part of the command.
     command = "".join(rest).strip()
     return pairs, command + ("\n" if command and text[position:].endswith("\n") else "")
+
+
+def _read_value(word: str) -> str:
+    text = _ESCAPE.sub(_unescape, word).strip()
+    return text[1:-1] if _is_quoted(text) else text
+
+
+def _is_quoted(text: str) -> bool:
+    return len(text) >= 2 and text[0] == text[-1] and text[0] in "'\""
 
 
 def _unescape(escape: re.Match[str]) -> str:
@@ -252,7 +272,7 @@ def _unescape(escape: re.Match[str]) -> str:
 
 def unquote(text: str) -> str:
     """Return text without the quotes around it, and without the escapes that they needed."""
-    if len(text) >= 2 and text[0] == text[-1] and text[0] in "'\"":
+    if _is_quoted(text):
         return text[1:-1].replace("\\" + text[0], text[0])
     return text
 
@@ -287,7 +307,7 @@ def _split_words(text: str, at: Location) -> list[tuple[int, int]]:
                 quote = ""
             elif char in "'\"" and not quote:
                 quote = char
-            elif char.isspace() and not quote:
+            elif char in _SPACES and not quote:
                 if start is not None:
                     words.append((start, index))
                     start = None
