@@ -8,7 +8,7 @@ names the expected type but not the value, which may be secret.
 from __future__ import annotations
 
 import json
-from typing import Any, Dict, Iterator, List
+from typing import Any, Callable, Dict, Iterator, List, Sequence
 
 from provision.agent.protocol import date_as_text
 
@@ -44,6 +44,15 @@ def to_bool(value: Any) -> bool:
     if word not in TRUE_WORDS and word not in FALSE_WORDS:
         raise ValueError("a boolean")
     return word in TRUE_WORDS
+
+
+def to_choice(value: Any, choices: Sequence[Any]) -> Any:
+    """Return the choice, such as "yes", that YAML has turned into a boolean, or else the value."""
+    if value not in ("True", "False") or value in choices:
+        return value
+    words = TRUE_WORDS if value == "True" else FALSE_WORDS
+    candidates = [choice for choice in choices if str(choice) in words or choice == to_bool(value)]
+    return candidates[0] if len(candidates) == 1 else value
 
 
 def to_int(value: Any) -> int:
@@ -90,6 +99,17 @@ def to_dict(value: Any) -> Dict[Any, Any]:
     if not isinstance(value, dict):
         raise ValueError("a dictionary")  # noqa: TRY004 - text can be at fault, too
     return value
+
+
+BY_TYPE: Dict[str, Callable[[Any], Any]] = {
+    "str": to_text,
+    "path": to_text,
+    "bool": to_bool,
+    "int": to_int,
+    "float": to_float,
+    "list": to_list,
+    "dict": to_dict,
+}
 
 
 def _parse_braces(text: str) -> Any:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, Union
+from typing import Any, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, Union
 
 from provision.agent import conversion
 
@@ -18,13 +18,6 @@ FALSE_WORDS = conversion.FALSE_WORDS
 Groups = Tuple[Tuple[str, ...], ...]
 RequiredIf = Tuple[Tuple[Any, ...], ...]
 RequiredBy = Tuple[Tuple[str, Tuple[str, ...]], ...]
-
-_CONVERSIONS: Dict[str, Callable[[Any], Any]] = {
-    "bool": conversion.to_bool,
-    "int": conversion.to_int,
-    "float": conversion.to_float,
-    "dict": conversion.to_dict,
-}
 
 
 class ArgumentError(Exception):
@@ -295,8 +288,10 @@ def _coerce(
         return _validate(place, param, param.options, value, unknown_yet, on_node)
     if kind == "path" and on_node:
         value = os.path.expanduser(os.path.expandvars(value))
-    if param.choices and value not in param.choices:
-        return _choice_for(place, param, value)
+    if param.choices:
+        value = conversion.to_choice(value, param.choices) if kind == param.type else value
+        if value not in param.choices:
+            raise _choice_error(place, param, value)
     return value
 
 
@@ -316,23 +311,17 @@ def _coerce_list(
 def _convert(place: str, param: Param, kind: str, value: Any) -> Any:
     if kind == "raw" or (param.structure == "keep" and isinstance(value, (dict, list))):
         return value
-    convert = _CONVERSIONS.get(kind, conversion.to_text)
+    convert = conversion.BY_TYPE.get(kind, conversion.to_text)
     try:
         return conversion.to_json(value) if param.structure == "json" else convert(value)
     except ValueError as error:
         raise _type_error(place, param, str(error), value) from None
 
 
-def _choice_for(place: str, param: Param, value: Any) -> Any:
-    """Return the choice, such as "yes", that YAML has turned into a boolean. Raise for others."""
-    if value in ("True", "False"):
-        words = TRUE_WORDS if value == "True" else FALSE_WORDS
-        candidates = [choice for choice in param.choices if choice in words]
-        if len(candidates) == 1:
-            return candidates[0]
+def _choice_error(place: str, param: Param, value: Any) -> ArgumentError:
     suggestions = [] if param.secret else _closest(str(value), [str(c) for c in param.choices])
     value_text = "(secret)" if param.secret else repr(value)
-    raise ArgumentError(
+    return ArgumentError(
         f"{place}: {value_text} is not one of: {', '.join(str(c) for c in param.choices)}",
         param.name,
         f"did you mean '{suggestions[0]}'?" if suggestions else None,

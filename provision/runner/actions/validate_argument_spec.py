@@ -7,10 +7,10 @@ https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_reuse_roles.htm
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from provision.agent import conversion
 from provision.agent.spec import ArgumentError, Param, Spec
 from provision.errors import nearest
 from provision.runner.context import Action, TaskContext
@@ -19,7 +19,6 @@ from provision.runner.outcome import Result
 Options = Mapping[str, Mapping[str, Any]]
 
 _TEXT = frozenset({"str", "path", "raw"})
-_UNCHECKED_TYPES = frozenset({"raw", "json", "jsonarg", "bytes", "bits"})
 
 
 def run(context: TaskContext) -> Result:
@@ -96,7 +95,7 @@ def _remove_undeclared(
     for name, option in options.items():
         for alias in option.get("aliases") or ():
             if alias in values:
-                values.setdefault(name, values.pop(alias))
+                values[name] = values.pop(alias)
     undeclared = sorted(str(name) for name in values if name not in options)
     if not undeclared:
         return
@@ -163,19 +162,14 @@ def _reason(option: Mapping[str, Any], error: ArgumentError) -> str:
 
 def _convert(kind: str, value: Any) -> Any:
     """Convert a value to a type. Raises ArgumentError."""
-    if kind in _UNCHECKED_TYPES:
-        return value
-    if kind in _TEXT:
-        return json.dumps(value) if isinstance(value, dict | list) else str(value)
-    if (kind == "int" and isinstance(value, bool)) or (kind == "list" and value == ""):
-        return int(value) if kind == "int" else []
+    if kind in ("int", "float") and isinstance(value, bool):
+        value = int(value)
     if kind == "list" and isinstance(value, dict):
         raise ArgumentError(f"{value!r} is not a list")
-    spec = Spec("value", "", params=(Param("value", type=kind),))
     try:
-        return spec.validate({"value": value})["value"]
-    except ArgumentError as error:
-        raise ArgumentError(error.message.removeprefix("value: value: ")) from None
+        return conversion.BY_TYPE[kind](value) if kind in conversion.BY_TYPE else value
+    except ValueError as error:
+        raise ArgumentError(f"{value!r} is not {error}") from None
 
 
 def _check_choices(name: str, choices: list[Any], value: Any) -> Iterator[str]:
@@ -184,7 +178,7 @@ def _check_choices(name: str, choices: list[Any], value: Any) -> Iterator[str]:
         invalid_entries = ", ".join(str(entry) for entry in value if entry not in choices)
         if invalid_entries:
             yield f"'{name}' must contain only {choices_text}; got {invalid_entries}"
-    elif value not in choices:
+    elif conversion.to_choice(value, choices) not in choices:
         yield f"'{name}' must be one of {choices_text}; got {value}"
 
 
