@@ -13,7 +13,6 @@ import tempfile
 from typing import Any, Dict, List, Pattern, Tuple
 
 from provision.agent import safe_path
-from provision.agent.docker.connection import text_values
 from provision.agent.docker.images import read_progress
 from provision.agent.docker.registries import build_login_header
 from provision.agent.engine_api import Engine
@@ -38,9 +37,9 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
     query = {
         "t": name,
         "dockerfile": dockerfile,
-        "buildargs": text_values(options["args"]) or None,
+        "buildargs": {str(k): str(v) for k, v in (options["args"] or {}).items()} or None,
         "cachefrom": options["cache_from"],
-        "labels": text_values(options["labels"]) or None,
+        "labels": {str(k): str(v) for k, v in (options["labels"] or {}).items()} or None,
         "networkmode": options["network"],
         "nocache": options["nocache"],
         "platform": options["platform"],

@@ -155,9 +155,35 @@ def select_keys(items: Optional[Sequence[Mapping[str, Any]]], keys: Sequence[str
     return [{key: item[key] for key in keys if key in item} for item in items or ()]
 
 
-def text_values(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
-    """Return labels or options with ``str`` applied to each key and value."""
+def text_values(mapping: Optional[Mapping[str, Any]], param: str = "labels") -> Dict[str, str]:
+    """Return labels, variables or options as text.
+
+    Raises:
+        ModuleFailed: a value is neither text nor a whole number. YAML has lost the spelling of
+            values such as ``yes`` and ``1.20``, and a wrong guess would recreate the object.
+    """
+    for key, value in (mapping or {}).items():
+        if isinstance(value, bool) or not isinstance(value, (str, int)):
+            kinds = {bool: "a boolean", float: "a decimal number", type(None): "null"}
+            kind = kinds.get(type(value), "a list or dictionary")
+            raise ModuleFailed(
+                f"{param}: the value of '{key}' is {kind}, but Docker stores only text; "
+                "put the value in quotes, or add `| string` to its template"
+            )
     return {str(key): str(value) for key, value in (mapping or {}).items()}
+
+
+def option_values(mapping: Optional[Mapping[str, Any]]) -> Dict[str, str]:
+    """Return the options of a driver as text. Drivers parse them, so any spelling will do."""
+    return {str(key): engine_text(value) for key, value in (mapping or {}).items()}
+
+
+def with_lowercase_booleans(options: Optional[Mapping[str, str]]) -> Dict[str, str]:
+    """Return options in the spelling of `option_values`. Releases up to 0.3 wrote True."""
+    return {
+        key: value.lower() if value in ("True", "False") else value
+        for key, value in (options or {}).items()
+    }
 
 
 def engine_text(value: Any) -> str:

@@ -17,11 +17,18 @@ from provision.agent.docker.container_spec import (
     live_body,
     resolve_arguments,
 )
+from provision.agent.docker.endpoints import (
+    configured_settings,
+    connect,
+    disconnect,
+    endpoint_matches,
+    endpoint_settings,
+)
 from provision.agent.docker.images import find_image, pull
-from provision.agent.docker.networks import find_network
 from provision.agent.docker.registries import full_name, is_id
+from provision.agent.docker.replacement import Replacement
 from provision.agent.docker.streams import demultiplexed
-from provision.agent.engine_api import Engine, segment
+from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleTask
 
 
@@ -38,12 +45,21 @@ class Container:
         self._args = resolve_arguments(task.args)
         self._engine = engine
         self._path = f"/containers/{segment(task.args['name'])}"
+        self._replacement = Replacement(engine, task.args["name"], self._delete)
+        self._is_started = False
         self._actions: List[str] = []
         self._changes: Dict[str, Tuple[Any, Any]] = {}
 
     def converge(self) -> Dict[str, Any]:
         """Bring the container to the requested state, and return the module's result."""
+        if not self._args["name"].lstrip("/"):
+            raise self._task.fail("name is empty; check the variable that it comes from")
         check_comparisons(self._args)
+        body(self._args)  # refuses invalid settings before anything changes
+        if self._replacement.is_unfinished():
+            self._record(f"Cleaned up an interrupted recreation of container {self._args['name']}")
+            if not self._task.check:
+                self._replacement.clean_up()
         container = self._find()
         if self._args["state"] == "absent":
             if container:
@@ -52,15 +68,35 @@ class Container:
             return self._result(None)
         require_support(self._engine, self._args, CONTAINER)
         self._resolve_namespaces()
+        self._require_networks([entry["name"] for entry in self._args["networks"] or ()])
         image = self._ensure_image(container)
-        if container and image and self._differs(container, image) and not self._update(container):
-            self._remove(container)
-            container = None
         if container is None:
-            self._create()
+            self._record_creation()
+            self._create(self._args["name"])
+        elif self._differs(container, image) and not self._update(container):
+            self._recreate(container)
+            container = None
         else:
             self._converge_networks(container)
         return self._converge_state(container)
+
+    def _require_networks(self, names: List[str]) -> None:
+        """Refuse missing networks, which the Engine notices only when the container starts."""
+        # In check mode, an earlier task may be about to create the network.
+        for name in () if self._task.check else names:
+            if (
+                not self._engine.find(f"/networks/{segment(name)}")
+                and self._is_on_manager_or_alone()
+            ):
+                raise self._task.fail(
+                    f"container {self._args['name']} needs the network {name}, which does not "
+                    "exist; create it with docker_network"
+                )
+
+    def _is_on_manager_or_alone(self) -> bool:
+        """Return False on a swarm's worker, which sees only the overlay networks that it uses."""
+        swarm = self._engine.get("/info")["Swarm"]
+        return bool(swarm["ControlAvailable"] or swarm["LocalNodeState"] != "active")
 
     def _find(self) -> Optional[Dict[str, Any]]:
         container: Optional[Dict[str, Any]] = self._engine.find(self._path + "/json")
@@ -106,7 +142,9 @@ class Container:
             )
         return image
 
-    def _differs(self, container: Mapping[str, Any], image: Mapping[str, Any]) -> bool:
+    def _differs(self, container: Mapping[str, Any], image: Optional[Mapping[str, Any]]) -> bool:
+        if image is None:  # check mode has not pulled it
+            return False
         reference_image = image
         if self._args["image_comparison"] == "current-image":
             reference_image = self._engine.find(f"/images/{container['Image']}/json") or image
@@ -115,9 +153,6 @@ class Container:
         self._compare_image(container, image)
         if self._args["recreate"]:
             self._changes["recreate"] = (False, True)
-        if self._changes and not self._args["image"]:
-            # A recreated container keeps its image.
-            self._args["image"] = container["Config"]["Image"]
         return bool(self._changes)
 
     def _compare_image(self, container: Mapping[str, Any], image: Mapping[str, Any]) -> None:
@@ -152,9 +187,37 @@ class Container:
             self._engine.post(self._path + "/update", request)
         return True
 
-    def _create(self) -> None:
+    def _recreate(self, container: Mapping[str, Any]) -> None:
+        if not self._args["image"]:
+            self._args["image"] = self._image_of(container)
+        mode = self._args["network_mode"]
+        if mode and mode != "default" and not mode.startswith("container:"):
+            self._require_networks([mode])
+        self._record(f"Removed container {self._args['name']}")
+        self._record_creation()
+        if not self._task.check:
+            start = self._args["state"] in ("started", "healthy")
+            self._replacement.replace(container, self._create, lambda: self._halt(container), start)
+            self._is_started = start
+
+    def _image_of(self, container: Mapping[str, Any]) -> str:
+        """Return the image from which a task without ``image`` recreates a container."""
+        if self._args["state"] == "present":
+            raise self._task.fail(
+                f"container {self._args['name']} was kept: a change of {', '.join(self._changes)} "
+                "recreates it, which needs image if state is present; set image and all other "
+                "settings that the container should have"
+            )
+        # The name may have moved to another image.
+        name = container["Config"]["Image"]
+        image = find_image(self._engine, name)
+        return str(name if image and image["Id"] == container["Image"] else container["Image"])
+
+    def _record_creation(self) -> None:
         self._record(f"Created container {self._args['name']}")
         self._changes.setdefault("exists", (False, True))
+
+    def _create(self, name: str) -> None:
         if self._task.check:
             return
         request = body(self._args)
@@ -169,10 +232,10 @@ class Container:
                 "EndpointsConfig": {first["name"]: endpoint_settings(first)}
             }
             requested = requested[1:]
-        query = {"name": self._args["name"], "platform": self._args["platform"]}
+        query = {"name": name, "platform": self._args["platform"]}
         self._engine.post("/containers/create", request, query)
         for entry in requested:
-            self._connect(entry)
+            connect(self._engine, entry["name"], name, endpoint_settings(entry))
 
     def _converge_networks(self, container: Mapping[str, Any]) -> None:
         connected = container["NetworkSettings"]["Networks"] or {}
@@ -184,12 +247,8 @@ class Container:
                 continue
             self._changes[f"networks.{entry['name']}"] = (current is not None, True)
             self._record(f"Connected to network {entry['name']}")
-            if self._task.check:
-                continue
-            if current is not None:
-                path = f"/networks/{segment(current['NetworkID'])}/disconnect"
-                self._engine.post(path, {"Container": container["Id"], "Force": True})
-            self._connect(entry)
+            if not self._task.check:
+                self._reconnect(container["Id"], entry, current)
 
         if (
             self._args["networks"] is not None
@@ -203,15 +262,19 @@ class Container:
             self._changes[f"networks.{name}"] = (True, False)
             self._record(f"Disconnected from network {name}")
             if not self._task.check:
-                path = f"/networks/{segment(connected[name]['NetworkID'])}/disconnect"
-                self._engine.post(path, {"Container": self._args["name"], "Force": True})
+                disconnect(self._engine, name, self._args["name"])
 
-    def _connect(self, entry: Mapping[str, Any]) -> None:
-        network = find_network(self._engine, entry["name"])
-        if network is None:
-            raise self._task.fail(f"networks: there is no network {entry['name']}")
-        request = {"Container": self._args["name"], "EndpointConfig": endpoint_settings(entry)}
-        self._engine.post(f"/networks/{segment(network['Id'])}/connect", request)
+    def _reconnect(
+        self, container: str, entry: Mapping[str, Any], current: Optional[Mapping[str, Any]]
+    ) -> None:
+        if current is not None:
+            disconnect(self._engine, entry["name"], container)
+        try:
+            connect(self._engine, entry["name"], container, endpoint_settings(entry))
+        except EngineError:
+            if current is not None:
+                connect(self._engine, entry["name"], container, configured_settings(current))
+            raise
 
     def _converge_state(self, container: Optional[Mapping[str, Any]]) -> Dict[str, Any]:
         running = bool(container and container["State"]["Running"])
@@ -222,7 +285,8 @@ class Container:
             if not running:
                 self._record(f"Started container {self._args['name']}")
                 self._changes.setdefault("running", (False, True))
-                self._call("POST", "/start")
+                if not self._is_started:
+                    self._call("POST", "/start")
             elif self._args["restart"]:
                 self._record(f"Restarted container {self._args['name']}")
                 self._changes["restarted"] = (False, True)
@@ -249,7 +313,7 @@ class Container:
         if self._args["output_logs"]:
             self._task.emit(container["Output"])
         if self._args["cleanup"]:
-            self._call("DELETE", "", {"force": True, "v": True})
+            self._call("DELETE", "", {"force": True, "v": not self._args["keep_volumes"]})
         result = dict(self._result(container), status=status)
         if status != 0:
             del result["changed"]
@@ -293,18 +357,32 @@ class Container:
             self._call("POST", "/stop", {"t": self._args["stop_timeout"]})
 
     def _remove(self, container: Mapping[str, Any]) -> None:
-        stops = container["State"]["Running"] and not self._args["force_kill"]
-        if stops:
-            self._call("POST", "/stop", {"t": self._args["stop_timeout"]})
         self._record(f"Removed container {self._args['name']}")
-        if not (stops and container["HostConfig"].get("AutoRemove")):
-            self._call("DELETE", "", {"force": True, "v": not self._args["keep_volumes"]})
+        if self._task.check:
+            return
+        if not self._args["force_kill"]:
+            self._halt(container)
+        if self._engine.find(f"/containers/{container['Id']}/json"):
+            self._delete(container)
+
+    def _halt(self, container: Mapping[str, Any]) -> None:
+        """Stop a container that is about to be removed."""
+        if not container["State"]["Running"]:
+            return
+        timeout = 0 if self._args["force_kill"] else self._args["stop_timeout"]
+        self._engine.post(f"/containers/{container['Id']}/stop", query={"t": timeout})
+        if container["HostConfig"].get("AutoRemove"):
+            self._wait_removed(container["Id"])
+
+    def _delete(self, container: Mapping[str, Any]) -> None:
+        query = {"force": True, "v": not self._args["keep_volumes"]}
+        self._engine.delete(f"/containers/{container['Id']}", query)
         self._wait_removed(container["Id"])
 
     def _wait_removed(self, identity: str) -> None:
         seconds = self._args["removal_wait_timeout"]
         deadline = time.monotonic() + (timeout_of(self._task) if seconds is None else seconds)
-        while not self._task.check and self._engine.find(f"/containers/{identity}/json"):
+        while self._engine.find(f"/containers/{identity}/json"):
             if time.monotonic() >= deadline:
                 raise self._task.fail(f"container {self._args['name']} is still being removed")
             time.sleep(0.1)
@@ -328,28 +406,3 @@ class Container:
                 "after": {key: requested for key, (_, requested) in self._changes.items()},
             }
         return result
-
-
-def endpoint_settings(entry: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return an entry of ``networks`` in the Engine's format."""
-    addresses = {"IPv4Address": entry["ipv4_address"], "IPv6Address": entry["ipv6_address"]}
-    ipam = {key: value for key, value in addresses.items() if value}
-    settings = {"Aliases": entry["aliases"] or [], "IPAMConfig": ipam or None}
-    settings.update(Links=entry["links"] or None, MacAddress=entry["mac_address"])
-    return {key: value for key, value in settings.items() if value is not None}
-
-
-def endpoint_matches(current: Mapping[str, Any], entry: Mapping[str, Any]) -> bool:
-    """Return whether an endpoint matches an entry of ``networks``."""
-    for key, param in (("Aliases", "aliases"), ("Links", "links")):
-        if not set(entry[param] or ()) <= set(current.get(key) or ()):
-            return False
-    if (
-        entry["mac_address"]
-        and entry["mac_address"].lower() != current.get("MacAddress", "").lower()
-    ):
-        return False
-    ipam = current.get("IPAMConfig") or {}
-    return (not entry["ipv4_address"] or ipam.get("IPv4Address") == entry["ipv4_address"]) and (
-        not entry["ipv6_address"] or ipam.get("IPv6Address") == entry["ipv6_address"]
-    )

@@ -137,7 +137,10 @@ _GENERAL_PARAMS = (
         default="started",
         choices=("started", "present", "stopped", "healthy", "absent"),
     ),
-    Param("image", "The image. Required to create the container."),
+    Param(
+        "image",
+        "The image. Required to create the container, and to recreate it if state is present.",
+    ),
     Param(
         "pull",
         "When to pull the image. true means always, and false means missing.",
@@ -190,7 +193,7 @@ _GENERAL_PARAMS = (
     Param("output_logs", "Show the output of detach=false live.", type="bool", default=False),
     Param(
         "keep_volumes",
-        "Keep its anonymous volumes when it is recreated or state is absent.",
+        "Keep its anonymous volumes when it is removed or recreated.",
         type="bool",
         default=True,
     ),
@@ -230,9 +233,9 @@ _GENERAL_PARAMS = (
 _SETTINGS = (
     Param("command", "A list or a string.", type="raw"),
     _texts("entrypoint", "Replaces the image's entrypoint."),
-    Param("env", "Environment variables, in addition to the image's.", type="dict"),
+    Param("env", "Variables in addition to the image's, as text or whole numbers.", type="dict"),
     Param("env_file", "A file on the node with environment variables. env wins.", type="path"),
-    Param("labels", "Labels, in addition to the image's.", type="dict"),
+    Param("labels", "Labels in addition to the image's, as text or whole numbers.", type="dict"),
     _texts("published_ports", "[address:][host port:]port[/protocol], ranges allowed.", "ports"),
     Param("publish_all_ports", "Publish all exposed ports.", type="bool"),
     _texts("exposed_ports", "port[/protocol], ranges allowed.", "exposed", "expose"),

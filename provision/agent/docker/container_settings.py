@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Tuple
 
-from provision.agent.docker.connection import text_values
+from provision.agent.docker.connection import option_values, text_values
 from provision.agent.docker.service_fields import environment, ulimits
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
@@ -36,7 +37,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
                 raise ModuleFailed(f"mounts: {target} is a {kind}, which has no {option}")
     if kind in ("bind", "image", "npipe", "cluster") and not entry["source"]:
         raise ModuleFailed(f"mounts: {target} is a {kind} and needs a source")
-    driver = {"Name": entry["volume_driver"], "Options": text_values(entry["volume_options"])}
+    driver = {"Name": entry["volume_driver"], "Options": option_values(entry["volume_options"])}
     engine_mount = {
         "Type": kind,
         "Source": entry["source"],
@@ -52,7 +53,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
         },
         "VolumeOptions": {
             "NoCopy": entry["no_copy"],
-            "Labels": text_values(entry["labels"]),
+            "Labels": text_values(entry["labels"], "mounts.labels"),
             "DriverConfig": driver,
             "Subpath": entry["subpath"] if kind == "volume" else None,
         },
@@ -69,17 +70,16 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
             ],
         },
     }
-    return reported_mount(engine_mount)
-
-
-def reported_mount(mount: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return an Engine's description of a mount without empty values."""
-    return {key: value for key, value in _pruned(mount).items() if value != "default"}
+    return _pruned(engine_mount)
 
 
 def _pruned(value: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return a mount without the options that are not set."""
     pruned = {k: _pruned(v) if isinstance(v, Mapping) else v for k, v in value.items()}
-    return {k: v for k, v in pruned.items() if v not in (None, "", {}, [], False)}
+    unset = (None, "", {}, [])
+    return {
+        k: v for k, v in pruned.items() if v not in unset and (k, v) != ("Consistency", "default")
+    }
 
 
 def _octal(value: Any) -> Any:
@@ -127,11 +127,22 @@ def _decode_network_mode(value: str) -> str:
 
 
 def _words(param: str, value: Any) -> List[str]:
-    return shlex.split(value) if isinstance(value, str) else [str(item) for item in value]
+    if isinstance(value, list):
+        return [str(item) for item in value]
+    try:
+        return shlex.split(str(value))
+    except ValueError as error:
+        raise ModuleFailed(
+            f"{param} cannot be split into words: {error}; fix its quotes, or write it as a list"
+        ) from None
 
 
 def _mapping(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
-    return text_values(value)
+    return text_values(value, param)
+
+
+def _options(param: str, value: Mapping[str, Any]) -> Dict[str, str]:
+    return option_values(value)
 
 
 def _cpus(param: str, value: float) -> int:
@@ -156,7 +167,22 @@ def _without_cap_prefix(name: str) -> str:
 
 def _binds(param: str, value: List[str]) -> List[str]:
     """Return the volumes that have a source, without the default mode, which Ansible adds."""
-    return sorted(re.sub(r"^([^:]*:[^:]*):rw$", r"\1", entry) for entry in value if ":" in entry)
+    binds = []
+    for entry in value:
+        source, colon, rest = re.sub(r"^([^:]*:[^:]*):rw$", r"\1", entry).partition(":")
+        if colon:
+            is_relative = source.startswith((".", "~"))
+            source = os.path.abspath(os.path.expanduser(source)) if is_relative else source
+            binds.append(f"{source}:{rest}")
+    return sorted(binds)
+
+
+def port_range(param: str, text: str) -> List[int]:
+    """Return the ports of ``80`` or ``80-89``. Raises ModuleFailed."""
+    first, _, last = text.partition("-")
+    if not int(first) <= int(last or first) <= 65535:
+        raise ModuleFailed(f"{param}: '{text}' is not a port or an ascending range up to 65535")
+    return list(range(int(first), int(last or first) + 1))
 
 
 def _tmpfs(param: str, value: List[str]) -> Dict[str, str]:
@@ -202,7 +228,7 @@ def _requests(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]
             "Count": entry["count"] or 0,
             "DeviceIDs": entry["device_ids"] or [],
             "Capabilities": entry["capabilities"] or [],
-            "Options": text_values(entry["options"]),
+            "Options": option_values(entry["options"]),
         }
         for entry in value
     ]
@@ -222,7 +248,7 @@ def _links(param: str, value: List[str]) -> List[str]:
 
 
 def _decode_mounts(mounts: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
-    return [reported_mount(mount) for mount in mounts]
+    return [_pruned(mount) for mount in mounts]
 
 
 def _decode_links(value: List[str]) -> List[str]:
@@ -234,12 +260,11 @@ def _decode_links(value: List[str]) -> List[str]:
 def _exposed_ports(param: str, value: List[str]) -> Dict[str, Dict[str, str]]:
     ports: Dict[str, Dict[str, str]] = {}
     for entry in value:
-        match = re.match(r"^(\d+)(?:-(\d+))?(?:/(tcp|udp|sctp))?$", str(entry))
+        match = re.match(r"^(\d+(?:-\d+)?)(?:/(tcp|udp|sctp))?$", str(entry).strip())
         if not match:
             raise ModuleFailed(f"{param}: '{entry}' is not port[/protocol]")
-        first, last = int(match.group(1)), int(match.group(2) or match.group(1))
-        for number in range(first, last + 1):
-            ports[f"{number}/{match.group(3) or 'tcp'}"] = {}
+        for number in port_range(param, match.group(1)):
+            ports[f"{number}/{match.group(2) or 'tcp'}"] = {}
     return ports
 
 
@@ -325,9 +350,9 @@ SETTINGS: Tuple[Setting, ...] = (
     _host("init", "Init"),
     _host("read_only", "ReadonlyRootfs"),
     _host("auto_remove", "AutoRemove"),
-    _host("sysctls", "Sysctls", _mapping, many=True),
+    _host("sysctls", "Sysctls", _options, many=True),
     _host("ulimits", "Ulimits", ulimits, many=True),
-    _host("storage_opts", "StorageOpt", _mapping, many=True),
+    _host("storage_opts", "StorageOpt", _options, many=True),
     _host("shm_size", "ShmSize", size),
     _host("oom_killer", "OomKillDisable"),
     _host("oom_score_adj", "OomScoreAdj"),
@@ -352,7 +377,7 @@ SETTINGS: Tuple[Setting, ...] = (
     _host("cpuset_mems", "CpusetMems", live=True),
     _host("blkio_weight", "BlkioWeight", live=True),
     Setting("log_driver", ("HostConfig", "LogConfig", "Type"), _unchanged),
-    Setting("log_options", ("HostConfig", "LogConfig", "Config"), _mapping, many=True),
+    Setting("log_options", ("HostConfig", "LogConfig", "Config"), _options, many=True),
     Setting("restart_policy", ("HostConfig", "RestartPolicy", "Name"), _unchanged, live=True),
     Setting(
         "restart_retries",

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
+from provision.agent.docker.connection import text_values, with_lowercase_booleans
 from provision.agent.docker.container_params import PARAMS
-from provision.agent.docker.container_settings import SETTINGS
+from provision.agent.docker.container_settings import SETTINGS, Setting, port_range
 from provision.agent.docker.service_fields import environment, with_env_files
 from provision.agent.task import ModuleFailed
 
@@ -18,6 +19,9 @@ STRICT, IGNORE, MORE = "strict", "ignore", "allow_more_present"
 _ALIASES = {alias: param.name for param in PARAMS for alias in param.aliases}
 # Compared parameters that are not in SETTINGS. The values correspond to Setting.many.
 _OTHER_COMPARED_PARAMS = {"published_ports": True, "networks": True, "image": False}
+# The Engine replaces an empty value with a default, so the container would differ in every run.
+_DEFAULT_IF_EMPTY = ("hostname", "shm_size", "network_mode", "ipc_mode", "runtime", "log_driver")
+_FROM_IMAGE = ("command", "user", "working_dir", "stop_signal")
 
 Ports = Dict[str, List[Dict[str, str]]]
 Changes = Dict[str, Tuple[Any, Any]]
@@ -26,7 +30,8 @@ Changes = Dict[str, Tuple[Any, Any]]
 def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the arguments with ``env_file`` merged into ``env``. Raises ModuleFailed."""
     files = [args["env_file"]] if args["env_file"] else []
-    return dict(args, env=with_env_files("env_file", args["env"], files))
+    env = None if args["env"] is None else text_values(args["env"], "env")
+    return dict(args, env=with_env_files("env_file", env, files))
 
 
 def body(args: Mapping[str, Any]) -> Dict[str, Any]:
@@ -37,7 +42,7 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
             continue
         path = setting.path[1:] if setting.path[0] == "Config" else setting.path
         _set_nested(request, path, setting.encode(setting.param, args[setting.param]))
-    anonymous = [entry for entry in args["volumes"] or () if ":" not in entry]
+    anonymous = _anonymous_volumes(args)
     if anonymous:
         request["Volumes"] = {entry: {} for entry in anonymous}
     if args["published_ports"] is not None:
@@ -86,14 +91,24 @@ def differences(
         current = setting.decode(current) if current else current
         if setting.param == "restart_policy":
             current = current or "no"
+        if setting.param in ("log_options", "sysctls", "storage_opts"):
+            current, requested = map(with_lowercase_booleans, (current, requested))
+        if not requested and setting.param in _FROM_IMAGE and not _has_entrypoint(setting, args):
+            requested = (image.get("Config") or {}).get(setting.path[1]) or requested
         if mode == STRICT and setting.many:
             requested = _with_image_defaults(setting.param, requested, image)
             if setting.param == "exposed_ports":
                 requested = dict(
                     requested, **{port: {} for port in ports(args["published_ports"] or [])}
                 )
-        if not _satisfies(current, requested, mode == MORE):
+        if setting.param == "mounts":
+            matches = _has_mounts(current or [], requested, mode == MORE)
+        else:
+            matches = _satisfies(current, requested, mode == MORE, ordered=not setting.many)
+        if not matches and (requested or setting.param not in _DEFAULT_IF_EMPTY):
             changes[setting.param] = (current, requested)
+    if args["volumes"] is not None:
+        _compare_anonymous_volumes(container, args, changes)
     if args["published_ports"] is not None:
         _compare_ports(container, args, changes)
     return changes
@@ -125,6 +140,40 @@ def check_comparisons(args: Mapping[str, Any]) -> None:
             raise ModuleFailed(f"comparisons: '{name}' cannot be compared")
         if mode == MORE and not parameters[_ALIASES.get(name, name)] and name not in ordered_lists:
             raise ModuleFailed(f"comparisons: {name} is not a list or dict, so it cannot be {MORE}")
+
+
+def _has_entrypoint(setting: Setting, args: Mapping[str, Any]) -> bool:
+    """Return whether this is the command, and an entrypoint disables the image's command."""
+    return setting.param == "command" and bool(args["entrypoint"])
+
+
+def _anonymous_volumes(args: Mapping[str, Any]) -> List[str]:
+    return [entry for entry in args["volumes"] or () if ":" not in entry]
+
+
+def _compare_anonymous_volumes(
+    container: Mapping[str, Any], args: Mapping[str, Any], changes: Changes
+) -> None:
+    current, requested = container["Config"].get("Volumes") or {}, _anonymous_volumes(args)
+    if comparison(args, "volumes", True) != IGNORE and not set(requested) <= set(current):
+        changes.setdefault("volumes", (sorted(current), sorted(requested)))
+
+
+def _has_mounts(current: List[Any], requested: List[Any], allow_more: bool) -> bool:
+    """Return whether the mounts match. ``allow_more`` also allows options that a task omits."""
+    return (allow_more or len(current) == len(requested)) and all(
+        any(_has_options(old, new) and (allow_more or _has_options(new, old)) for old in current)
+        for new in requested
+    )
+
+
+def _has_options(current: Any, requested: Any) -> bool:
+    if isinstance(requested, dict):
+        return all(_has_options((current or {}).get(key), requested[key]) for key in requested)
+    # Releases up to 0.3 wrote the boolean options of a driver as True and False.
+    if requested in ("true", "false") and current == requested.title():
+        return True
+    return bool(current == requested or not (current or requested))
 
 
 def _compare_ports(container: Mapping[str, Any], args: Mapping[str, Any], changes: Changes) -> None:
@@ -164,21 +213,18 @@ def ports(entries: List[str], default_ip: str = "") -> Ports:
             raise ModuleFailed(
                 f"published_ports: '{entry}' is not [address:][host port:]port[/protocol]"
             )
-        container_ports = _range(match["inner"])
-        host_ports: List[Optional[int]] = list(_range(match["host"])) if match["host"] else []
-        host_ports = host_ports or [None] * len(container_ports)
+        container_ports = port_range("published_ports", match["inner"])
+        host_ports = [str(port) for port in port_range("published_ports", match["host"] or "0")]
+        if not match["host"] or (len(container_ports) == 1 and len(host_ports) > 1):
+            # The Engine chooses a free port, from the range if there is one.
+            host_ports = [match["host"] or ""] * len(container_ports)
         if len(host_ports) != len(container_ports):
             raise ModuleFailed(f"published_ports: the two ranges in '{entry}' differ in length")
         address = (match["ip"] or default_ip).strip("[]")
         for port, host in zip(container_ports, host_ports):
-            binding = {"HostIp": address, "HostPort": "" if host is None else str(host)}
+            binding = {"HostIp": address, "HostPort": host}
             bindings.setdefault(f"{port}/{match['protocol'] or 'tcp'}", []).append(binding)
     return bindings
-
-
-def _range(text: str) -> List[int]:
-    first, _, last = text.partition("-")
-    return list(range(int(first), int(last or first) + 1))
 
 
 def _sorted_ports(bindings: Mapping[str, Any]) -> Dict[str, Any]:
@@ -202,7 +248,7 @@ def _set_nested(root: Dict[str, Any], path: Tuple[str, ...], value: Any) -> None
     parent[path[-1]] = value
 
 
-def _satisfies(current: Any, requested: Any, allow_more: bool) -> bool:
+def _satisfies(current: Any, requested: Any, allow_more: bool, ordered: bool) -> bool:
     if requested in ("", 0, False, [], {}, {"Test": ["NONE"]}) and not current:
         return True
     if isinstance(requested, dict):
@@ -211,6 +257,8 @@ def _satisfies(current: Any, requested: Any, allow_more: bool) -> bool:
         return bool((current or {}) == requested)
     if isinstance(requested, list) and allow_more:
         return all(item in (current or ()) for item in requested)
-    if isinstance(requested, list) and requested and isinstance(requested[0], dict):
-        return len(current or ()) == len(requested) and all(item in current for item in requested)
+    if isinstance(requested, list) and not ordered:
+        return all(item in (current or ()) for item in requested) and all(
+            item in requested for item in current or ()
+        )
     return bool(current == requested)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import text_values
+from provision.agent.docker.connection import option_values, text_values, with_lowercase_booleans
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
@@ -69,7 +69,7 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
         "Name": args["name"],
         "CheckDuplicate": True,
         "Driver": args["driver"],
-        "Options": text_values(args["driver_options"]),
+        "Options": option_values(args["driver_options"]),
         "Labels": text_values(args["labels"]),
         "EnableIPv4": args["enable_ipv4"],
         "Scope": args["scope"],
@@ -78,18 +78,70 @@ def body(args: Mapping[str, Any]) -> Dict[str, Any]:
     request.update({key: args[param] for param, key in _FLAGS.items()})
     ipam = {
         "Driver": args["ipam_driver"],
-        "Options": text_values(args["ipam_driver_options"]) or None,
+        "Options": option_values(args["ipam_driver_options"]) or None,
         "Config": [_ipam_entry(entry) for entry in args["ipam_config"] or ()] or None,
     }
     request["IPAM"] = _without_none(ipam) or None
     return _without_none(request)
 
 
+def body_of(network: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return the body for /networks/create that restores an inspected network."""
+    keys = ["Name", "Driver", "Labels", "Scope", "Attachable", "Ingress", "ConfigOnly"]
+    if (network.get("ConfigFrom") or {}).get("Network"):
+        keys.append("ConfigFrom")
+    else:
+        keys += ["Options", "IPAM", "Internal", "EnableIPv4", "EnableIPv6"]
+    request = {key: network[key] for key in keys if key in network}
+    if network.get("ConfigOnly"):
+        del request["Scope"]  # The Engine reports one, but accepts none.
+    return dict(request, CheckDuplicate=True)
+
+
+def check_addresses(args: Mapping[str, Any]) -> None:
+    """Raise ModuleFailed if ipam_config has an invalid address, or one outside its subnet."""
+    for entry in args["ipam_config"] or ():
+        config = _normalize_ipam(_ipam_entry(entry))
+        subnet = config.pop("Subnet", None)
+        if subnet is None:
+            continue
+        if "/" not in subnet:
+            raise ModuleFailed(f"ipam_config: the subnet {subnet} needs a length, such as /24")
+        for address in [*config.pop("AuxiliaryAddresses", {}).values(), *config.values()]:
+            if not overlaps(address, [subnet]):
+                raise ModuleFailed(f"ipam_config: {address} is not in the subnet {subnet}")
+
+
+def subnets(network: Mapping[str, Any]) -> List[str]:
+    """Return the subnets of an inspected network, or of a body for /networks/create."""
+    entries = (network.get("IPAM") or {}).get("Config") or ()
+    return [entry["Subnet"] for entry in entries if entry.get("Subnet")]
+
+
+def overlaps(address: str, others: List[str]) -> bool:
+    """Return whether an address or subnet overlaps one of these subnets."""
+    subnet = ipaddress.ip_network(address, strict=False)
+    return any(subnet.overlaps(ipaddress.ip_network(other, strict=False)) for other in others)
+
+
+def can_coexist(network: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
+    """Return whether a request can be tried under another name while this network exists."""
+    exclusive_options = {"com.docker.network.bridge.name", "parent"}
+    return not (
+        # A swarm removes networks in the background, so a trial would block its subnet.
+        "swarm" in (network["Scope"], request.get("Scope"))
+        or request["Driver"] == "overlay"
+        or "ConfigFrom" in request
+        or exclusive_options & set(network.get("Options") or ()) & set(request["Options"])
+        or any(overlaps(subnet, subnets(network)) for subnet in subnets(request))
+    )
+
+
 def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
     """Return the settings that differ: parameter -> (current, requested)."""
     ipam = network.get("IPAM") or {}
     pairs: Dict[str, Tuple[Any, Any]] = {
-        "driver": (network["Driver"], args["driver"]),
+        "driver": (network["Driver"], None if network.get("ConfigOnly") else args["driver"]),
         "scope": (network.get("Scope"), args["scope"]),
         "ipam_driver": (ipam.get("Driver"), args["ipam_driver"]),
         "config_from": ((network.get("ConfigFrom") or {}).get("Network"), args["config_from"]),
@@ -101,14 +153,18 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
     for param, options in (
         ("driver_options", network.get("Options")),
         ("ipam_driver_options", ipam.get("Options")),
-        ("labels", network.get("Labels")),
     ):
-        requested = text_values(args[param])
-        pairs[param] = ({key: (options or {}).get(key) for key in requested}, requested)
+        requested = with_lowercase_booleans(option_values(args[param]))
+        pairs[param] = (
+            {key: with_lowercase_booleans(options).get(key) for key in requested},
+            requested,
+        )
+    labels = text_values(args["labels"])
+    pairs["labels"] = ({key: (network.get("Labels") or {}).get(key) for key in labels}, labels)
     changes = {
         param: (value, requested)
         for param, (value, requested) in pairs.items()
-        if requested not in (None, {}) and value != requested
+        if requested not in (None, "", {}) and value != requested
     }
     if args["ipam_config"]:
         requested_ipam = [_normalize_ipam(_ipam_entry(entry)) for entry in args["ipam_config"]]
@@ -126,7 +182,7 @@ def containers(network: Mapping[str, Any]) -> List[str]:
 
 def _ipam_entry(entry: Mapping[str, Any]) -> Dict[str, Any]:
     config: Dict[str, Any] = {key: entry.get(param) for param, key in _IPAM.items()}
-    config["AuxiliaryAddresses"] = text_values(entry.get("aux_addresses")) or None
+    config["AuxiliaryAddresses"] = text_values(entry.get("aux_addresses"), "aux_addresses") or None
     return _without_none(config)
 
 

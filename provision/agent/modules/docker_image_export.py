@@ -45,6 +45,8 @@ SPEC = Spec(
 
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     args = task.args
+    if not args["names"]:
+        raise task.fail(f"names is empty, so {args['path']} was not written; name an image")
     contents: Dict[str, str] = {}
     images: List[Dict[str, Any]] = []
     for name in args["names"]:

@@ -54,8 +54,10 @@ def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     for entry in args["repository"]:
         if is_id(entry) or "@" in entry:
             raise task.fail(f"repository: {entry} is not a valid name; write repository:tag")
-        target = full_name(entry, args["tag"])
-        existing = find_image(engine, target)
+    # The Engine rejects an invalid name here, before any name is moved.
+    targets = [full_name(entry, args["tag"]) for entry in args["repository"]]
+    holders = {target: find_image(engine, target) for target in targets}
+    for target, existing in holders.items():
         before.append({"name": target, **_identity(existing)})
         keep = existing is not None and args["existing_images"] == "keep"
         if keep or (existing is not None and existing["Id"] == image["Id"]):

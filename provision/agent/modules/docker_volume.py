@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import shlex
 from typing import Any, Dict, Mapping, Optional, Tuple
 
 from provision.agent.docker.connection import COLLECTION, CONNECTION, text_values, with_engine
-from provision.agent.engine_api import Engine, segment
+from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -18,7 +20,7 @@ SPEC = Spec(
         Param("state", default="present", choices=("present", "absent")),
         Param("driver", "The volume driver.", default="local"),
         Param("driver_options", "Options for the driver.", type="dict"),
-        Param("labels", "Labels. Others are not compared.", type="dict"),
+        Param("labels", "Labels, as text or whole numbers. Others are not compared.", type="dict"),
         Param(
             "recreate",
             "When to recreate the volume, which deletes its data: never, always, or if its driver, "
@@ -38,6 +40,10 @@ SPEC = Spec(
 
 
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
+    if not task.args["volume_name"]:
+        raise task.fail("volume_name is empty; check the variable that it comes from")
+    for param in ("labels", "driver_options"):
+        task.args[param] = text_values(task.args[param], param)
     path = f"/volumes/{segment(task.args['volume_name'])}"
     volume = engine.find(path)
     if task.args["state"] == "absent":
@@ -60,9 +66,15 @@ def _present(
         changed["exists"] = (False, True)
     else:
         differing = _differences(volume, task.args)
-        if recreate == "always" or (differing and recreate == "options-changed"):
+        if recreate != "always" and differing and not _differences(_resplit(volume), task.args):
+            warnings.append(
+                f"volume {volume['Name']} was kept, although an earlier release joined several of "
+                f"its {' and '.join(differing)} into one value"
+            )
+        elif recreate == "always" or (differing and recreate == "options-changed"):
             changed = dict(differing, recreated=(False, True))
             if not task.check:
+                _require_creatable(task, engine, volume)
                 engine.delete(path)
         elif differing:
             warnings.append(
@@ -70,29 +82,73 @@ def _present(
                 "volume can only be changed by recreating it, but recreate=never"
             )
     if changed and not task.check:
-        body = {
-            "Name": task.args["volume_name"],
-            "Driver": task.args["driver"],
-            "DriverOpts": text_values(task.args["driver_options"]),
-            "Labels": text_values(task.args["labels"]),
-        }
-        engine.post("/volumes/create", body)
+        _create(task, engine, task.args["volume_name"])
     result = _result(task, changed, engine.find(path))
     if warnings:
         result["warnings"] = warnings
     return result
 
 
+def _create(task: ModuleTask, engine: Engine, name: str) -> None:
+    body = {
+        "Name": name,
+        "Driver": task.args["driver"],
+        "DriverOpts": task.args["driver_options"],
+        "Labels": task.args["labels"],
+    }
+    engine.post("/volumes/create", body)
+
+
+def _require_creatable(task: ModuleTask, engine: Engine, volume: Mapping[str, Any]) -> None:
+    driver = _driver_name(task.args["driver"] or "local")
+    refusal = f"volume {volume['Name']} was kept, because its replacement cannot be created"
+    if driver != "local":
+        # A plugin gets no trial volume: removing it could delete the storage that its options name.
+        drivers = [volume["Driver"], *(engine.get("/info")["Plugins"]["Volume"] or ())]
+        if driver not in map(_driver_name, drivers):
+            raise task.fail(
+                f"{refusal}: the Engine has not loaded the driver {driver}; see `docker plugin ls`"
+            )
+        return
+    name = volume["Name"] + ".provision-new"
+    path = f"/volumes/{segment(name)}"
+    if engine.find(path):  # left by an interrupted run
+        engine.delete(path)
+    try:
+        _create(task, engine, name)
+    except EngineError as error:
+        raise task.fail(f"{refusal}: {error.reason.replace(name, volume['Name'])}") from None
+    engine.delete(path)
+
+
+def _driver_name(driver: str) -> str:
+    """Return a driver without the default tag, which the Engine adds to the name of a plugin."""
+    return driver[: -len(":latest")] if driver.endswith(":latest") else driver
+
+
 def _differences(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Tuple[Any, Any]]:
     differences: Dict[str, Tuple[Any, Any]] = {}
-    if volume["Driver"] != args["driver"]:
+    if args["driver"] and _driver_name(volume["Driver"]) != _driver_name(args["driver"]):
         differences["driver"] = (volume["Driver"], args["driver"])
     for param, key in (("driver_options", "Options"), ("labels", "Labels")):
-        requested = text_values(args[param])
+        requested = args[param]
         current = {name: (volume.get(key) or {}).get(name) for name in requested}
         if current != requested:
             differences[param] = (current, requested)
     return differences
+
+
+def _resplit(volume: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return the volume as it was meant. Releases up to 0.3 read ``a=1 b=2`` as one entry."""
+    meant = dict(volume)
+    for key in ("Options", "Labels"):
+        meant[key] = dict(volume.get(key) or {})
+        for name, value in (volume.get(key) or {}).items():
+            with contextlib.suppress(ValueError):
+                meant[key].update(
+                    dict(word.split("=", 1) for word in shlex.split(f"{name}={value}"))
+                )
+    return meant
 
 
 def _result(
