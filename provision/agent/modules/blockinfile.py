@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import re
-from typing import Any, Dict, List
+from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent import editing
 from provision.agent.spec import Param, Spec
@@ -43,69 +42,53 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    present = args["state"] == "present" and args["block"] != ""
     before = editing.load(task, args["create"])
     if before is None and args["state"] == "absent":
         return {"changed": False, "msg": f"File {args['path']} not present"}
-    lines = editing.lines_of(before or "")
+    lines = editing.split_at_any_line_end(before or "")
     begin = args["marker"].replace("{mark}", args["marker_begin"])
     end = args["marker"].replace("{mark}", args["marker_end"])
-    block: List[str] = []
-    if present:
-        # YAML adds one newline at the end. Further ones are empty lines.
-        body = re.sub(r"\n\Z", "", args["block"]).split("\n")
-        block = [line + "\n" for line in [begin, *body, end]]
-    after = _edit(task, lines, begin, end, block)
-    if before is None:
-        msg = "File created"
-    elif not block:
-        msg = "Block removed"
-    else:
-        msg = "Block inserted"
-    return editing.finish(task, before, "".join(after), msg)
-
-
-def _edit(task: ModuleTask, lines: List[str], begin: str, end: str, block: List[str]) -> List[str]:
-    args = task.args
-    starts = [i for i, line in enumerate(lines) if line.rstrip("\r\n") == begin]
-    ends = [i for i, line in enumerate(lines) if line.rstrip("\r\n") == end]
-    if starts and ends and starts[-1] < ends[-1]:
-        first, last = starts[-1], ends[-1] + 1
-    elif not block:
-        return lines
-    else:
-        first = last = _insertion(task, lines)
+    block = ""
+    if args["state"] == "present" and args["block"]:
+        body = args["block"] if args["block"].endswith("\n") else args["block"] + "\n"
+        block = f"{begin}\n{body}{end}\n"
+    first, last = _old_block(lines, begin, end, args["block"]) or (_insertion(task, lines),) * 2
     head, tail = lines[:first], lines[last:]
-    if block:
-        if head and not head[-1].endswith("\n"):
-            head = [*head[:-1], head[-1] + "\n"]
-        if args["prepend_newline"] and head and head[-1].strip():
-            block = ["\n", *block]
-        if args["append_newline"] and tail and tail[0].strip():
-            block = [*block, "\n"]
-    return [*head, *block, *tail]
+    if head and not head[-1].endswith("\n"):
+        head[-1] += "\n"
+    if args["state"] == "present":
+        if args["prepend_newline"] and head and head[-1] != "\n":
+            head.append("\n")
+        if args["append_newline"] and tail and tail[0] != "\n":
+            tail.insert(0, "\n")
+    msg = "File created" if before is None else "Block inserted" if block else "Block removed"
+    return editing.finish(task, before, "".join([*head, block, *tail]), msg)
+
+
+def _old_block(lines: List[str], begin: str, end: str, body: str) -> Optional[Tuple[int, int]]:
+    """Return the range of the last complete block. A stray marker never extends it."""
+    texts = [line.rstrip("\r\n") for line in lines]
+    begin, end = begin.rstrip("\r"), end.rstrip("\r")
+    stop = max((i + 1 for i, text in enumerate(texts) if text == end), default=0)
+    start = max((i for i, text in enumerate(texts[:stop]) if text == begin), default=None)
+    if start is None:
+        return None
+    # If the block itself contains the end marker, only the last one can end it.
+    return start, stop if end in body.splitlines() else texts.index(end, start) + 1
 
 
 def _insertion(task: ModuleTask, lines: List[str]) -> int:
-    before, after = task.args["insertbefore"], task.args["insertafter"]
-    if before == "BOF" or after == "BOF":
+    args = task.args
+    name = "insertbefore" if args["insertbefore"] is not None else "insertafter"
+    is_after = name == "insertafter"
+    if args[name] == "BOF":
         return 0
-    if before in (None, "EOF") and after in (None, "", "EOF"):
+    if is_after and args[name] in (None, "EOF"):
         return len(lines)
-    pattern = before if before is not None else after
-    try:
-        expression = re.compile(pattern)
-    except re.error as error:
-        raise task.fail(f"'{pattern}' is not a regular expression: {error}") from None
-    matching_lines: List[int] = []
-    if expression.flags & re.MULTILINE:
+    anchor = editing.Expression(task, name)
+    if anchor.is_multiline:
         # With (?m), the pattern can span lines, and its first match counts.
-        text = "".join(lines)
-        match = expression.search(text)
-        if match:
-            matching_lines = [text.count("\n", 0, match.end() if before is None else match.start())]
+        index = anchor.line_number("".join(lines), at_end=is_after)
     else:
-        matching_lines = [i for i, line in enumerate(lines) if expression.search(line)]
-    if not matching_lines:
-        return len(lines)
-    return matching_lines[-1] if before is not None else matching_lines[-1] + 1
+        index = max((i for i, line in enumerate(lines) if anchor.search(line)), default=None)
+    return len(lines) if index is None else index + is_after

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Callable, Dict, List, Match, Optional, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent import editing
 from provision.agent.spec import Param, Spec
@@ -21,7 +21,7 @@ SPEC = Spec(
         Param(
             "regexp",
             "A regular expression. With present, the last matching line is replaced. With absent, "
-            "all matching lines are removed.",
+            "all matching lines are removed. It sees each line as bytes, with its line end.",
             aliases=("regex",),
         ),
         Param("search_string", "Like regexp, but for literal text."),
@@ -46,118 +46,121 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/lineinfile_module.html",
 )
 
-_Finder = Callable[[str], Optional[Match[str]]]
-
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    if args["backrefs"] and args["regexp"] is None:
-        raise task.fail("backrefs needs regexp")
-    find = _finder(task)
-    if args["state"] == "absent":
-        return _absent(task, find)
-    if args["line"] is None:
-        raise task.fail("state=present needs line")
-    before = editing.load(task, args["create"])
-    lines = editing.lines_of(before or "")
-    lines, msg = _place_line(task, lines, find)
-    after = "".join(lines)
-    result = _finish(task, before, after if msg or before is not None else None, msg)
+    regexp = None if args["regexp"] is None else editing.Expression(task, "regexp")
+    result = _absent(task, regexp) if args["state"] == "absent" else _present(task, regexp)
     if args["regexp"] == "" or args["search_string"] == "":
         result["warnings"] = ["an empty regexp or search_string matches every line; use ^ instead"]
-    return result
-
-
-def _finish(
-    task: ModuleTask, before: Optional[str], after: Optional[str], msg: str
-) -> Dict[str, Any]:
-    result = editing.finish(task, before, after, msg)
     return dict(result, backup=result.pop("backup_file", ""))
 
 
-def _regex_finder(task: ModuleTask, name: str) -> _Finder:
-    try:
-        return re.compile(task.args[name]).search
-    except re.error as error:
-        raise task.fail(f"{name} is not a regular expression: {error}") from None
-
-
-def _finder(task: ModuleTask) -> Optional[_Finder]:
-    if task.args["regexp"] is not None:
-        return _regex_finder(task, "regexp")
-    if task.args["search_string"] is not None:
-        return re.compile(re.escape(task.args["search_string"])).search
-    return None
-
-
-def _text(line: str) -> str:
-    return line.rstrip("\r\n")
-
-
-def _absent(task: ModuleTask, find: Optional[_Finder]) -> Dict[str, Any]:
-    line = task.args["line"]
-    if find is None and line is None:
+def _absent(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str, Any]:
+    args = task.args
+    has_pattern = regexp is not None or args["search_string"] is not None
+    if not has_pattern and args["line"] is None:
         raise task.fail("state=absent needs line, search_string or regexp")
+    if args["backrefs"] and args["search_string"] is not None:
+        raise task.fail("backrefs needs regexp, not search_string")
     before = editing.load(task, create=True)
     if before is None:
         return {"changed": False, "msg": "file not present", "found": 0}
     lines = editing.lines_of(before)
     remaining = [
-        other
-        for other in lines
-        if not (find(_text(other)) if find is not None else _text(other) == line.rstrip("\r\n"))
+        line
+        for line in lines
+        if not (_matches(task, regexp, line) if has_pattern else _same(line, args["line"]))
     ]
     removed = len(lines) - len(remaining)
-    result = _finish(task, before, "".join(remaining), f"{removed} line(s) removed")
+    result = editing.finish(task, before, "".join(remaining), f"{removed} line(s) removed")
     return dict(result, found=removed)
 
 
-def _place_line(
-    task: ModuleTask, lines: List[str], find: Optional[_Finder]
-) -> Tuple[List[str], str]:
-    """Return the new lines, and a description of the change ("" for none)."""
+def _present(task: ModuleTask, regexp: Optional[editing.Expression]) -> Dict[str, Any]:
     args = task.args
-    new_line: str = args["line"]
-    first = args["firstmatch"]
-    matches = [i for i, line in enumerate(lines) if find and find(_text(line))]
-    equal_indexes = [i for i, line in enumerate(lines) if _text(line) == _text(new_line)]
+    if args["backrefs"] and regexp is None:
+        raise task.fail("backrefs needs regexp")
+    if args["line"] is None:
+        raise task.fail("state=present needs line")
+    before = editing.load(task, args["create"])
+    lines = editing.lines_of(before or "")
+    msg = _place_line(task, lines, regexp)
+    return editing.finish(task, before, "".join(lines) if msg else before, msg)
+
+
+def _matches(task: ModuleTask, regexp: Optional[editing.Expression], line: str) -> bool:
+    if regexp:
+        return bool(regexp.search(line))
+    return task.args["search_string"] is not None and task.args["search_string"] in line
+
+
+def _same(line: str, other: str) -> bool:
+    return line.rstrip("\r\n") == other.rstrip("\r\n")
+
+
+def _place_line(task: ModuleTask, lines: List[str], regexp: Optional[editing.Expression]) -> str:
+    """Edit the lines, and return a description of the change ("" for none)."""
+    args = task.args
+    new_line = args["line"].rstrip("\n") + "\n"
+    matches = [i for i, line in enumerate(lines) if _matches(task, regexp, line)]
     if matches:
-        index = matches[0] if first else matches[-1]
-        if args["backrefs"] and find:
-            match = find(_text(lines[index]))
-            new_line = match.expand(new_line) if match else new_line
+        index = matches[0 if args["firstmatch"] else -1]
+        if regexp and args["backrefs"]:
+            new_line = _expand(task, regexp, lines[index])
         return _replace_line(lines, index, new_line)
-    if args["backrefs"]:
-        return lines, ""
+    equal_indexes = [i for i, line in enumerate(lines) if _same(line, new_line)]
+    if equal_indexes and not args["firstmatch"]:
+        return _replace_line(lines, equal_indexes[-1], new_line)
+    index, searched_lines = _insertion(task, lines)
+    equal_indexes = [i for i in equal_indexes if i < searched_lines]
     if equal_indexes:
-        return _replace_line(lines, equal_indexes[0] if first else equal_indexes[-1], new_line)
-    index = _insertion_index(task, lines)
+        return _replace_line(lines, equal_indexes[-1], new_line)
+    if args["backrefs"] or (index < len(lines) and _same(lines[index], new_line)):
+        return ""
     # Only the last line of a file can lack a newline.
     if index == len(lines) and lines and not lines[-1].endswith(("\n", "\r")):
-        lines = [*lines[:-1], lines[-1] + "\n"]
-    return [*lines[:index], _text(new_line) + "\n", *lines[index:]], "line added"
+        lines[-1] += "\n"
+    lines.insert(index, new_line)
+    return "line added"
 
 
-def _replace_line(lines: List[str], index: int, new_line: str) -> Tuple[List[str], str]:
-    """Replace a line. The new one ends with a plain newline."""
-    if lines[index] == _text(new_line) + "\n":
-        return lines, ""
-    return [*lines[:index], _text(new_line) + "\n", *lines[index + 1 :]], "line replaced"
+def _expand(task: ModuleTask, regexp: editing.Expression, old_line: str) -> str:
+    try:
+        line = regexp.expand(old_line, task.args["line"])
+    except (re.error, IndexError) as error:
+        raise task.fail(
+            f"cannot insert the groups of regexp into line: {error}",
+            hint=r"with backrefs, write a group as \1 or \g<1>, and a backslash as \\",
+        ) from None
+    return line if line.endswith("\n") else line + "\n"
 
 
-def _insertion_index(task: ModuleTask, lines: List[str]) -> int:
+def _replace_line(lines: List[str], index: int, new_line: str) -> str:
+    if lines[index] == new_line:
+        return ""
+    lines[index] = new_line
+    return "line replaced"
+
+
+def _insertion(task: ModuleTask, lines: List[str]) -> Tuple[int, int]:
+    """Return the index for a new line, and the number of lines in which an equal one counts.
+
+    As in Ansible, ``firstmatch`` ends the search for an equal line at the first anchor.
+    """
     args = task.args
-    before, after = args["insertbefore"], args["insertafter"]
-    if before == "BOF":
-        return 0
-    if after == "BOF":
-        return 0
-    if before in (None, "EOF") and after in (None, "", "EOF"):
-        return len(lines)
-    name = "insertbefore" if before is not None else "insertafter"
-    find = _regex_finder(task, name)
-    places = [i for i, line in enumerate(lines) if find(_text(line))]
+    name = "insertbefore" if args["insertbefore"] is not None else "insertafter"
+    if args[name] == "BOF":
+        return 0, len(lines)
+    if not args[name] or args["insertafter"] == "EOF":
+        return len(lines), len(lines)
+    anchor = editing.Expression(task, name)
+    places = [
+        i for i, line in enumerate(lines) if anchor.search(line) and not _same(line, args["line"])
+    ]
     if not places:
-        return len(lines)
-    place = places[0] if args["firstmatch"] else places[-1]
-    return place if before is not None else place + 1
+        return len(lines), len(lines)
+    offset = 1 if name == "insertafter" else 0
+    if args["firstmatch"]:
+        return places[0] + offset, places[0]
+    return places[-1] + offset, len(lines)

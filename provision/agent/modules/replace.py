@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Dict, Optional
+from typing import Any, Dict, Optional, Tuple
 
 from provision.agent import editing
 from provision.agent.spec import Param, Spec
@@ -26,58 +26,57 @@ SPEC = Spec(
 )
 
 
+_LEADING_FLAGS = re.compile(r"(?:\(\?[aimsux]+\))*")
+
+
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
-    text = editing.load(task, create=False)
-    if text is None:
+    before = editing.load(task, create=False)
+    if before is None:
         return {"changed": False, "msg": "", "rc": 0}
-    needs_recoding = args["encoding"].lower().replace("-", "") != "utf8"
-    original_text = text
-    if needs_recoding:
-        text = _recode(task, text.encode("utf-8", "surrogateescape"), args["encoding"])
-    start, stop = _section(task, text)
-    if start is None or stop is None:
+    encoding = args["encoding"]
+    try:
+        text = editing.to_bytes(before).decode(encoding, "surrogateescape")
+    except (LookupError, UnicodeError) as error:
+        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
+    section = _section(task, text)
+    if section is None:
         return {
             "changed": False,
             "msg": "Pattern for before/after params did not match the given file",
             "rc": 0,
         }
+    start, stop = section
     try:
         part, count = re.subn(args["regexp"], args["replace"], text[start:stop], flags=re.M)
     except (re.error, IndexError) as error:
         raise task.fail(f"Unable to process replace due to error: {error}") from None
-    after = text[:start] + part + text[stop:]
-    if needs_recoding:
+    after = before
+    # Encoding the same text again can give other bytes, such as another byte order.
+    if part != text[start:stop]:
         try:
-            after = after.encode(args["encoding"]).decode("utf-8", "surrogateescape")
-        except UnicodeEncodeError as error:
-            raise task.fail(f"cannot write the file as {args['encoding']}: {error}") from None
-    return dict(editing.finish(task, original_text, after, f"{count} replacements made"), rc=0)
+            content = (text[:start] + part + text[stop:]).encode(encoding, "surrogateescape")
+        except UnicodeError as error:
+            raise task.fail(f"cannot write the file as {encoding}: {error}") from None
+        after = editing.to_text(content)
+    return dict(editing.finish(task, before, after, f"{count} replacements made"), rc=0)
 
 
-def _recode(task: ModuleTask, data: bytes, encoding: str) -> str:
+def _section(task: ModuleTask, text: str) -> Optional[Tuple[int, int]]:
+    """Return the range between ``after`` and ``before``, or None if they do not match.
+
+    They form one expression, so a greedy ``after`` leaves room for ``before``.
+    """
+    after, before = task.args["after"] or "", task.args["before"] or ""
+    flags, groups = "", []
+    for pattern in (after, before):
+        rest = _LEADING_FLAGS.sub("", pattern, count=1)
+        flags += pattern[: len(pattern) - len(rest)]
+        groups.append(f"(?:{rest})")
+    middle = ".*?" if after and before else ".*"
     try:
-        return data.decode(encoding)
-    except (LookupError, UnicodeDecodeError) as error:
-        raise task.fail(f"cannot read the file as {encoding}: {error}") from None
-
-
-def _section(task: ModuleTask, text: str) -> "tuple[Optional[int], Optional[int]]":
-    after, before = task.args["after"], task.args["before"]
-    start, stop = 0, len(text)
-    try:
-        if after:
-            match = re.search(after, text, re.DOTALL)
-            if not match:
-                return None, None
-            start = match.end()
-        if before:
-            starts = [
-                match.start() for match in re.compile(before, re.DOTALL).finditer(text, start)
-            ]
-            if not starts:
-                return None, None
-            stop = starts[0] if after else starts[-1]  # as in Ansible
+        expression = re.compile(f"{flags}{groups[0]}(?P<_section>{middle}){groups[1]}", re.DOTALL)
     except re.error as error:
-        raise task.fail(f"after or before is not a regular expression: {error}") from None
-    return start, stop
+        raise task.fail(f"after or before is not a regular expression: {error.msg}") from None
+    match = expression.search(text) if after else expression.match(text)
+    return match.span("_section") if match else None
