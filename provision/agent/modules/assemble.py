@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from typing import Any, Dict, Iterable, List, Optional
+from typing import Any, Dict, Iterable, List, Match, Optional
 
 from provision.agent import files, permissions
 from provision.agent.files import sha1
@@ -32,6 +32,8 @@ SPEC = Spec(
     returns=copy.SPEC.returns,
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/assemble_module.html",
 )
+
+_ESCAPES = re.compile(r"\\(?:x.{0,2}|u.{0,4}|U.{0,8}|[0-7]{1,3}|[\\abfnrtv'\"\n]|\Z)")
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
@@ -71,8 +73,19 @@ def fragment_names(names: Iterable[str], pattern: Optional[str], no_hidden: bool
 
 
 def join_fragments(fragments: Iterable[bytes], delimiter: Optional[str]) -> bytes:
-    """Join the fragments. Each begins on a new line."""
-    separator = (delimiter or "").encode().decode("unicode-escape").encode()
+    """Join the fragments. Each begins on a new line.
+
+    Raises:
+        ModuleFailed: ``delimiter`` contains an invalid escape sequence.
+    """
+    try:
+        # Only the escapes are decoded, because the codec reads all other text as Latin-1.
+        separator = _ESCAPES.sub(_unescape, delimiter or "").encode("utf-8", "surrogateescape")
+    except UnicodeDecodeError as error:
+        raise ModuleFailed(
+            f"delimiter contains an invalid escape sequence: {error.reason}",
+            hint=r"write a backslash as \\",
+        ) from None
     parts: List[bytes] = []
     for fragment in fragments:
         if parts and not parts[-1].endswith(b"\n"):
@@ -83,3 +96,7 @@ def join_fragments(fragments: Iterable[bytes], delimiter: Optional[str]) -> byte
                 parts.append(b"\n")
         parts.append(fragment)
     return b"".join(parts)
+
+
+def _unescape(match: Match[str]) -> str:
+    return match.group().encode().decode("unicode-escape")

@@ -66,8 +66,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         remaining = [
             entry
             for entry in entries
-            if not _has_name(entry, name)
-            or (requested and not any(_replace_each_other(entry, key) for key in requested))
+            if not _has_name(entry, name) or not _is_removed(entry, requested)
         ]
     else:
         for entry in requested:
@@ -85,7 +84,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         "hash_host": args["hash_host"],
         "state": args["state"],
     }
-    result["diff"] = files.content_diff(path, before.encode(), after.encode())
+    result["diff"] = files.content_diff(path, editing.to_bytes(before), editing.to_bytes(after))
     if after != before and not task.check:
         _write(task, path, after)
     return dict(result, **file_info.describe(path))
@@ -153,6 +152,13 @@ def _replace_each_other(entry: _Entry, other: _Entry) -> bool:
     return not entry.marker or entry.key == other.key
 
 
+def _is_removed(entry: _Entry, requested: List[_Entry]) -> bool:
+    """Without keys, revocations and authorities stay, as with ``ssh-keygen -R``."""
+    if not requested:
+        return not entry.marker
+    return any(_replace_each_other(entry, key) for key in requested)
+
+
 def _digest(salt: str, name: str) -> Optional[str]:
     try:
         key = base64.b64decode(salt)
@@ -166,13 +172,21 @@ def _with_key(entries: List[_Entry], new: _Entry, name: str, hashed: bool) -> Li
     replaced_entries = [
         entry for entry in entries if _replace_each_other(entry, new) and _has_name(entry, name)
     ]
-    for entry in replaced_entries:
-        if entry.key == new.key and hashed == entry.hosts.startswith("|1|"):
-            return entries
+    for index, entry in enumerate(replaced_entries):
+        if entry.key == new.key and _covers(entry, new, hashed):
+            # As in Ansible, other keys of this type count as outdated only before this one.
+            return [other for other in entries if other not in replaced_entries[:index]]
     hosts = _hashed(name) if hashed else new.hosts
     words = [new.marker, hosts, new.kind, new.key]
     line = " ".join(word for word in words if word) if hashed else new.line
     return [*(entry for entry in entries if entry not in replaced_entries), _entry(line)]
+
+
+def _covers(entry: _Entry, new: _Entry, hashed: bool) -> bool:
+    """Return whether the entry names all hosts of the new one, in the requested form."""
+    if hashed or new.hosts.startswith("|1|"):
+        return entry.hosts.startswith("|1|")
+    return set(new.hosts.lower().split(",")) <= set(entry.hosts.lower().split(","))
 
 
 def _hashed(name: str) -> str:

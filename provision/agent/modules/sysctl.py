@@ -7,7 +7,7 @@ import re
 from typing import Any, Dict, Optional
 
 from provision.agent import editing, files, safe_path
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import FALSE_WORDS, TRUE_WORDS, Param, Spec
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(
@@ -34,22 +34,37 @@ SPEC = Spec(
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
+    if not args["name"].strip():
+        raise task.fail("name is empty", hint="name a parameter, such as net.ipv4.ip_forward")
     value: Optional[str] = None
     if args["state"] == "present":
-        value = _normalize_value(_kernel_word(args["value"]))
+        value = _kernel_word(args["value"].strip().replace("\n", " "))
     path = safe_path.resolve(args["sysctl_file"])
-    before = files.read_bytes(path).decode() if os.path.exists(path) else ""
+    before = editing.to_text(files.read_bytes(path)) if os.path.exists(path) else ""
     after = _edit(before, args["name"], value)
+    if value == "" and after != before and _edit(before, args["name"], None) != before:
+        raise task.fail(
+            f"value is empty, and would replace the value of {args['name']} in {path}",
+            hint="set value, or remove the parameter with state=absent",
+        )
     result: Dict[str, Any] = {"changed": after != before, "name": args["name"], "value": value}
     needs_reload = after != before
-    if task.diff and after != before:
-        result["diff"] = files.content_diff(path, before.encode(), after.encode())
-    if after != before and not task.check:
+    if after != before:
         files.existing_parent(task, path)
-        files.replace(path, after.encode())
+        if task.diff:
+            result["diff"] = files.content_diff(
+                path, editing.to_bytes(before), editing.to_bytes(after)
+            )
+    # The kernel comes first, so that a value that it refuses never replaces one in the file.
     if value is not None and args["sysctl_set"] and _set(task, args["name"], value):
         result["changed"] = True
-    if value is not None and args["reload"] and _kernel_value(args["name"]) not in (value, None):
+    if after != before and not task.check:
+        files.replace(path, editing.to_bytes(after))
+    if (
+        value is not None
+        and args["reload"]
+        and _kernel_value(args["name"]) not in (_normalize_value(value), None)
+    ):
         result["changed"] = needs_reload = True
     if needs_reload and args["reload"] and not task.check:
         _reload(task, path)
@@ -58,7 +73,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _kernel_word(value: str) -> str:
     # YAML turns yes and no into booleans, and the kernel expects 0 and 1.
-    return {"true": "1", "yes": "1", "false": "0", "no": "0"}.get(value.lower(), value)
+    word = value.lower()
+    return "1" if word in TRUE_WORDS else "0" if word in FALSE_WORDS else value
 
 
 def _normalize_value(value: str) -> str:
@@ -71,13 +87,13 @@ def _key(text: str) -> str:
 
 def _edit(text: str, name: str, value: Optional[str]) -> str:
     new_lines, placed = [], False
-    for line in editing.lines_of(text):
+    for line in editing.split_at_any_line_end(text):
         match = re.match(r"^\s*([^#;=\s][^=]*?)\s*=\s*(.*)$", line.rstrip("\n"))
         if not match or _key(match.group(1)) != _key(name):
             new_lines.append(line)
         elif value is not None and not placed:
             placed = True
-            same_value = _normalize_value(match.group(2)) == value
+            same_value = _normalize_value(match.group(2)) == _normalize_value(value)
             new_lines.append(line if same_value else f"{name}={value}\n")
     if value is not None and not placed:
         if new_lines and not new_lines[-1].endswith("\n"):
@@ -103,7 +119,7 @@ def _set(task: ModuleTask, name: str, value: str) -> bool:
     path = _proc_path(name)
     try:
         with open(path) as file:
-            if _normalize_value(file.read()) == value:
+            if _normalize_value(file.read()) == _normalize_value(value):
                 return False
         if not task.check:
             with open(path, "w") as file:

@@ -25,11 +25,11 @@ def run(context: TaskContext) -> Result:
             args["regexp"],
             args["ignore_hidden"],
         )
+        vault = context.run.options.vault
+        parts = [read(folder / name, vault, args["decrypt"], at) for name in names]
+        content = join_fragments(parts, args["delimiter"])
     except ModuleFailed as error:
         raise TaskFailed(error.message, at=at) from None
-    vault = context.run.options.vault
-    parts = [read(folder / name, vault, args["decrypt"], at) for name in names]
-    content = join_fragments(parts, args["delimiter"])
     copy_params = {param.name for param in COPY.params} - {"src", "remote_src"}
     copy_args = {name: value for name, value in args.items() if name in copy_params}
     result = send(context, Content(content), None, COPY.validate(copy_args))

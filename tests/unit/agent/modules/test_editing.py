@@ -11,6 +11,8 @@ import pytest
 from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
+from provision.agent.modules import assemble
+from provision.agent.task import ModuleFailed
 from tests.examples import examples
 
 TEXT = "a=1\n#b=2\nc=3\n"
@@ -175,3 +177,58 @@ def test_before_alone_ends_at_its_last_match(call: Any, tmp_path: Path) -> None:
     path.write_text("x END x END x")
     call("replace", path=str(path), regexp="x", replace="y", before="END")
     assert path.read_text() == "y END y END x"
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("BEGIN\nold\nEND\nprecious\nEND\n", "BEGIN\nx\nEND\nprecious\nEND\n"),
+        ("BEGIN\nprecious\n", "BEGIN\nx\nEND\nBEGIN\nprecious\n"),
+        ("precious\nEND\n", "BEGIN\nx\nEND\nprecious\nEND\n"),
+    ],
+)
+def test_a_stray_marker_deletes_nothing(
+    call: Any, tmp_path: Path, text: str, expected: str
+) -> None:
+    path = tmp_path / "f"
+    path.write_text(text)
+    args = {"path": str(path), "block": "x", "marker": "{mark}", "insertbefore": "BOF"}
+    assert call("blockinfile", **args)["changed"]
+    assert not call("blockinfile", **args)["changed"]
+    assert path.read_text() == expected
+
+
+@pytest.mark.parametrize(
+    ("module", "args"),
+    [
+        ("lineinfile", {"regexp": "^a", "line": "a = 2"}),
+        ("blockinfile", {"block": "x"}),
+        ("replace", {"regexp": "1", "replace": "2"}),
+        ("ini_file", {"option": "a", "value": "2"}),
+    ],
+)
+def test_the_diff_shows_what_is_written(
+    call: Any, tmp_path: Path, module: str, args: dict[str, Any]
+) -> None:
+    path = tmp_path / "f"
+    path.write_bytes(b"# caf\xe9\na = 1\n")
+    diff = call(module, path=str(path), diff=True, check=True, **args)["diff"]
+    assert call(module, path=str(path), diff=True, **args)["diff"] == diff
+    assert diff[0]["before"] == "# caf\ufffd\na = 1\n"
+    assert diff[0]["after"] == path.read_text(errors="replace") != diff[0]["before"]
+
+
+@pytest.mark.parametrize("args", [{"value": ""}, {"name": " ", "value": "2"}])
+def test_sysctl_keeps_its_file_if_it_fails(call: Any, tmp_path: Path, args: dict[str, Any]) -> None:
+    path = tmp_path / "sysctl.conf"
+    path.write_bytes(b"# caf\xe9\nno.such=1\n")
+    args = {"name": "no.such", "sysctl_file": str(path), "reload": False, **args}
+    assert call("sysctl", **args)["failed"]
+    assert path.read_bytes() == b"# caf\xe9\nno.such=1\n"
+
+
+def test_a_delimiter_can_have_accents_and_escapes() -> None:
+    joined = assemble.join_fragments([b"a", b"b"], r"é\t\u20ac\\n")
+    assert joined.decode() == "a\né\t€\\n\nb"
+    with pytest.raises(ModuleFailed, match="invalid escape sequence"):
+        assemble.join_fragments([], "\\xz")

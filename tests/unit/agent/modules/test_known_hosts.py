@@ -55,3 +55,22 @@ def test_invalid_keys_are_refused(call: Any, tmp_path: Path, key: str, error: st
     path = tmp_path / "kh"
     result = call("known_hosts", path=str(path), name="host", key=key)
     assert error in result.get("hint", result["msg"]) and not path.exists()
+
+
+def test_removing_a_host_keeps_its_revocations(call: Any, tmp_path: Path) -> None:
+    path = tmp_path / "kh"
+    kept = f"@revoked host {ONE}\n# caf\xe9\n".encode("latin-1")
+    path.write_bytes(kept + f"host {TWO}\n".encode())
+    assert call("known_hosts", path=str(path), name="host", state="absent")["changed"]
+    assert path.read_bytes() == kept
+
+
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [(f"host {ONE}\nhost {TWO}\n", f"host {TWO}"), (f"host {ONE}\n", f"host,alias {ONE}")],
+)
+def test_an_outdated_line_does_not_stay(call: Any, tmp_path: Path, text: str, key: str) -> None:
+    path = tmp_path / "kh"
+    path.write_text(text)
+    assert call("known_hosts", path=str(path), name="host", key=key)["changed"]
+    assert path.read_text() == key + "\n"
