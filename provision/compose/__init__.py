@@ -7,7 +7,7 @@ Source: https://docs.docker.com/reference/compose-file/ and
 https://docs.docker.com/engine/swarm/stack-deploy/
 """
 
-from provision.compose.long_form import Source
+from provision.compose.sources import Source
 from provision.compose.stack import Stack, load_stack
 
 __all__ = ["Source", "Stack", "load_stack"]

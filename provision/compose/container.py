@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.compose.long_form import PROPAGATIONS
+from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.compose.long_form import EARLIER_SOURCE_KEY, PROPAGATIONS
 from provision.compose.names import Names
 from provision.compose.section import Section, without_none
 from provision.errors import DataError
@@ -13,7 +13,7 @@ from provision.errors import DataError
 
 def container_spec(section: Section, image: str, names: Names) -> dict[str, Any]:
     """Return the ContainerSpec of a service. Raises DataError."""
-    environment = section.pairs("environment")
+    environment, hosts = section.pairs("environment"), section.raw("extra_hosts") or {}
     return without_none(
         Image=image,
         Labels={**section.labels("labels"), STACK_LABEL: names.stack},
@@ -36,7 +36,7 @@ def container_spec(section: Section, image: str, names: Names) -> dict[str, Any]
         CapabilityDrop=_capabilities(section, "cap_drop"),
         Ulimits=_ulimits(section),
         Healthcheck=_healthcheck(section),
-        Hosts=sorted(f"{ip} {name}" for name, ip in section.pairs("extra_hosts").items()) or None,
+        Hosts=sorted(f"{ip} {name}" for name, ips in hosts.items() for ip in ips) or None,
         DNSConfig=without_none(
             Nameservers=section.texts("dns", single=True) or None,
             Search=section.texts("dns_search", single=True) or None,
@@ -108,7 +108,7 @@ def _file_references(
     section: Section, kind: str, title: str, names: Names
 ) -> list[dict[str, Any]] | None:
     """Return the secrets or configs that a service uses, each with its target file."""
-    references = []
+    references: list[dict[str, Any]] = []
     for entry in section.entries(kind):
         entry.allow_only(("source", "target", "uid", "gid", "mode"))
         source = entry.text("source")
@@ -122,12 +122,18 @@ def _file_references(
             "GID": entry.text("gid") or "0",
             "Mode": 0o444 if mode is None else mode,
         }
+        if any(other["File"]["Name"] == file["Name"] for other in references):
+            raise DataError(
+                f"{section.name} has two {kind} at {file['Name']}",
+                at=entry.at,
+                hint="give one of them another target",
+            )
         references.append({f"{title}Name": names.stored(kind, source, entry.at), "File": file})
     return sorted(references, key=lambda entry: (str(entry["File"]), str(entry))) or None
 
 
 def _mounts(section: Section, names: Names) -> list[dict[str, Any]]:
-    mounts = []
+    mounts: list[dict[str, Any]] = []
     for mount in section.entries("volumes"):
         mount.allow_only(
             ("type", "source", "target", "read_only", "consistency", "bind", "volume", "tmpfs")
@@ -136,6 +142,12 @@ def _mounts(section: Section, names: Names) -> list[dict[str, Any]]:
         target = mount.text("target")
         if kind is None or not target:
             raise DataError(f"{mount.name} needs type and target", at=mount.at)
+        if any(earlier["Target"] == target for earlier in mounts):
+            raise DataError(
+                f"{section.name} has two volumes at {target}",
+                at=mount.at,
+                hint="remove one of them",
+            )
         for other in ("bind", "volume", "tmpfs"):
             if other in mount and other != kind:
                 raise DataError(
@@ -164,6 +176,7 @@ def _bind_options(mount: Section, names: Names) -> dict[str, Any]:
     propagation = options.choice("propagation", PROPAGATIONS)
     return {
         "Source": source,
+        EARLIER_SOURCE: mount.raw(EARLIER_SOURCE_KEY),
         "BindOptions": {"Propagation": propagation} if propagation else None,
     }
 
@@ -173,7 +186,7 @@ def _volume_options(mount: Section, names: Names) -> dict[str, Any]:
     options.allow_only(("nocopy",))
     no_copy = options.flag("nocopy") or None
     source = mount.text("source")
-    if source is None:
+    if not source:
         return {"VolumeOptions": without_none(NoCopy=no_copy) or None}
     volume = names.volume(source, mount.at)
     return {

@@ -7,21 +7,16 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.compose.interpolation import Variables
-from provision.compose.long_form import LongForm, Source
+from provision.compose.long_form import ORIGINS, LongForm
 from provision.compose.section import Section
+from provision.compose.sources import Source
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, parse_compose
 
 PARTS = ("services", "networks", "volumes", "secrets", "configs")
 _REPLACED_LISTS = frozenset({"command", "entrypoint", "test"})
-# Two entries of these lists are the same if these keys have the same values.
-_IDENTITY_KEYS = {
-    "ports": ("target", "published", "protocol", "mode"),
-    "volumes": ("target",),
-    "secrets": ("source",),
-    "configs": ("source",),
-}
-_PORT_DEFAULTS = {"protocol": "tcp", "mode": "ingress"}
+# Two entries of these lists are the same if this key has the same value.
+_IDENTITY_KEYS = {"volumes": "target", "secrets": "source", "configs": "source"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +43,7 @@ def read_document(sources: Sequence[Source], variables: Mapping[str, str]) -> Do
     """
     warnings: list[str] = []
     interpolation = Variables(variables, warnings)
-    long_form = LongForm(variables)
+    long_form = LongForm(variables, warnings)
     merged: dict[str, Any] = {part: {} for part in PARTS}
     at = Location(sources[-1].name) if sources else Location("compose")
     for source in sources:
@@ -62,7 +57,10 @@ def read_document(sources: Sequence[Source], variables: Mapping[str, str]) -> Do
         file.allow_only((*PARTS, "version"))
         _check_version(file)
         for part in PARTS:
-            merged[part] = merge(part, merged[part], long_form.expand(part, file.raw(part), source))
+            entries = long_form.expand(part, file.raw(part), source)
+            if part != "services" and entries:
+                _redeclare(merged[part], Section(entries, part, start), warnings)
+            merged[part] = merge(part, merged[part], entries)
     return Document({part: Section(merged[part], part, at) for part in PARTS}, warnings)
 
 
@@ -72,6 +70,20 @@ def _check_version(file: Section) -> None:
         raise file.invalid(
             "version", "3 or 3.x, which a swarm needs", "remove it, or write version: '3.8'"
         )
+
+
+def _redeclare(earlier: dict[str, Any], later: Section, warnings: list[str]) -> None:
+    """Remove the earlier secrets and configs that a later file replaces. Warn about kept names."""
+    for key, entry in later.sections():
+        if any(origin in entry for origin in ORIGINS) and later.name in ("secrets", "configs"):
+            earlier.pop(key, None)
+        declared = earlier.get(key) or {}
+        warnings += [
+            f"{entry.at}: {entry.name} keeps '{setting}' of an earlier file, which docker stack "
+            f"deploy would drop; set {setting} in this file too"
+            for setting in ("name", "external")
+            if declared.get(setting) and setting not in entry
+        ]
 
 
 def merge(name: str, earlier: Any, later: Any) -> Any:
@@ -105,28 +117,23 @@ def _merge_mappings(earlier: dict[Any, Any], later: dict[Any, Any]) -> LocatedDi
 
 
 def _merge_lists(name: str, earlier: list[Any], later: list[Any]) -> LocatedList:
-    keys = _IDENTITY_KEYS.get(name)
     merged = LocatedList(earlier)
     merged.at = getattr(later, "at", None)
     for value in later:
-        duplicate_positions = [
-            position
-            for position, other in enumerate(merged)
-            if (keys and _are_same(keys, other, value)) or other == value
-        ]
-        if duplicate_positions:
-            merged[duplicate_positions[0]] = value
-        else:
+        if name in ("ports", *_IDENTITY_KEYS):
+            identity = _identity(name, value)
+            merged[:] = [other for other in merged if _identity(name, other) != identity]
+        if value not in merged:
             merged.append(value)
     return merged
 
 
-def _are_same(keys: tuple[str, ...], entry: Any, other: Any) -> bool:
-    if not isinstance(entry, dict) or not isinstance(other, dict):
-        return False
-    return _identity(keys, entry) == _identity(keys, other)
-
-
-def _identity(keys: tuple[str, ...], entry: dict[str, Any]) -> list[str]:
-    """Return the values of the keys as text, because a port can be written as 80 or "80"."""
-    return [str(entry.get(key) or _PORT_DEFAULTS.get(key, "")) for key in keys]
+def _identity(name: str, entry: dict[str, Any]) -> Any:
+    """Return what an entry of the list ``name`` has in common with the one that it replaces."""
+    if name == "ports":
+        # A port can be written as 80 or "80".
+        published, protocol = str(entry.get("published") or 0), entry.get("protocol") or "tcp"
+        if published != "0":
+            return published, protocol
+        return str(entry.get("target")), protocol, entry.get("mode") or "ingress"
+    return str(entry.get(_IDENTITY_KEYS[name]))

@@ -13,6 +13,7 @@ from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, LocatedStr, location_of
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_DOLLAR = re.compile(rf"\$(\$|\{{[A-Za-z_]|{_NAME.pattern})?")
 _OPERATORS = (":-", ":?", ":+", "-", "?", "+")
 
 
@@ -94,17 +95,36 @@ class Variables:
         if is_set:
             return str(value)
         if operator.endswith("?"):
-            reason = self.text(word, at) or "it has no value"
+            reason = self._default(name[0], word, at) or "it has no value"
             raise DataError(f"the variable {name[0]} is required: {reason}", at=at)
+        return self._default(name[0], word, at)
+
+    def _default(self, name: str, word: str, at: Location) -> str:
+        """Return a default as it is written, unless each ``$`` in it has an evident meaning.
+
+        ``docker stack deploy`` never looks into a default, so it may be a password hash.
+        ``docker compose`` does, so it may be ``${OTHER}``.
+        """
+        after_dollars = _DOLLAR.findall(word)
+        bare = [text for text in after_dollars if not text.startswith("{")]
+        if not all(text == "$" or (text and text in self._values) for text in bare):
+            return word
+        if bare:
+            self._warn(
+                f"{at}: $$ and $NAME are replaced in the default of {name}, which docker stack "
+                f"deploy would use as it is written; set {name} to get the same value from both"
+            )
         return self.text(word, at)
 
     def _value(self, name: str) -> str:
         if name in self._values:
             return str(self._values[name])
-        warning = f"the variable {name} has no value and is replaced with an empty string"
+        self._warn(f"the variable {name} has no value and is replaced with an empty string")
+        return ""
+
+    def _warn(self, warning: str) -> None:
         if warning not in self._warnings:
             self._warnings.append(warning)
-        return ""
 
 
 def _closing_brace(text: str, start: int) -> int | None:
@@ -116,7 +136,9 @@ def _closing_brace(text: str, start: int) -> int | None:
             depth -= 1
             if depth == 0:
                 return position
-    return None
+    # A default may contain a single "{". After a "$", the "}" of a nested variable is missing.
+    first = text.find("}", start)
+    return None if first < 0 or "${" in text[start:first] else first
 
 
 def _syntax_error(text: str, at: Location) -> DataError:

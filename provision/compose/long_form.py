@@ -7,18 +7,21 @@ Source: https://docs.docker.com/reference/compose-file/services/
 
 from __future__ import annotations
 
-import posixpath
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from provision.compose.section import Section, text_of
+from provision.compose.sources import Source, bind_source, earlier_bind_source, read_file
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, location_of
 
 CONTENT_KEY = "\0data"
 """The key that holds the content of a secret or config."""
+EARLIER_SOURCE_KEY = "x-\0earlier"
+"""The key of a bind mount that holds the result of ``earlier_bind_source``."""
+ORIGINS = ("file", "content", "environment", "external")
+"""The keys that say where a secret or config comes from."""
 PROPAGATIONS = ("shared", "slave", "private", "rshared", "rslave", "rprivate")
 LAST_PORT = 65535
 _SECRET_KEYS = (
@@ -27,26 +30,11 @@ _SECRET_KEYS = (
 )  # fmt: skip
 _PORT = re.compile(
     r"^(?:(?:(?P<address>\[[0-9a-fA-F:.]+\]|[0-9.]+):)?(?P<published>\d+(?:-\d+)?)?:)?"
-    r"(?P<target>\d+(?:-\d+)?)(?:/(?P<protocol>tcp|udp|sctp))?$"
+    r"(?P<target>\d+(?:-\d+)?)(?:/(?P<protocol>tcp|udp|sctp)?)?$",
+    re.IGNORECASE,
 )
-_IGNORED_VOLUME_OPTIONS = ("rw", "z", "Z", "consistent", "cached", "delegated")
-
-
-@dataclass(frozen=True, slots=True)
-class Source:
-    """One compose file, or its content.
-
-    Parameters:
-        content: the text, or the parsed data.
-        name: the file's name in messages.
-        folder: the folder that relative paths start from, with a trailing ``/``.
-        read: returns the bytes of another file (env_file, secrets and configs). Raises DataError.
-    """
-
-    content: Any
-    name: str
-    folder: str
-    read: Callable[[str, Location], bytes]
+_ALL_ADDRESSES = (None, "0.0.0.0", "[::]")
+_IGNORED_VOLUME_OPTIONS = ("z", "Z", "consistent", "cached", "delegated")
 
 
 class LongForm:
@@ -54,10 +42,12 @@ class LongForm:
 
     Parameters:
         variables: supplies the values of ``environment`` entries that have only a name.
+        warnings: receives warnings about ambiguous paths.
     """
 
-    def __init__(self, variables: Mapping[str, str]) -> None:
+    def __init__(self, variables: Mapping[str, str], warnings: list[str] | None = None) -> None:
         self._variables = variables
+        self._warnings = [] if warnings is None else warnings
 
     def expand(self, part: str, data: Any, source: Source) -> Any:
         """Return a part, such as ``services``, in its long form. Raises DataError."""
@@ -70,6 +60,11 @@ class LongForm:
                 expanded[name] = self._service(section, _copy(entries.raw(name)), source)
             elif part in ("secrets", "configs"):
                 expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
+            elif "labels" in section:
+                expanded[name] = _copy(entries.raw(name))
+                expanded[name]["labels"] = _located(
+                    section.labels("labels"), section.location("labels")
+                )
         return expanded
 
     def _service(self, section: Section, service: LocatedDict, source: Source) -> LocatedDict:
@@ -80,15 +75,16 @@ class LongForm:
             if key in section:
                 service[key] = _expand_list(section, key, expand_entry)
         for mount in service.get("volumes") or ():
-            if isinstance(mount.get("source"), str) and mount.get("type") == "bind":
-                at = location_of(mount) or section.location("volumes")
-                mount["source"] = _path_on_node(mount["source"], source.folder, at)
+            self._resolve_bind(mount, source, location_of(mount) or section.location("volumes"))
+        for key in ("dns", "dns_search"):
+            if isinstance(section.raw(key), str):
+                service[key] = [section.raw(key)]
         if "environment" in section or "env_file" in section:
             service["environment"] = self._environment(section, source)
             service.pop("env_file", None)
         for key in ("labels", "sysctls"):
             if key in section:
-                service[key] = _located(section.pairs(key), section.location(key))
+                service[key] = _located(section.labels(key), section.location(key))
         if "extra_hosts" in section:
             service["extra_hosts"] = _located(
                 _extra_hosts(section), section.location("extra_hosts")
@@ -101,17 +97,22 @@ class LongForm:
             if "labels" in deploy:
                 service["deploy"] = _copy(section.raw("deploy"))
                 service["deploy"]["labels"] = _located(
-                    deploy.pairs("labels"), deploy.location("labels")
+                    deploy.labels("labels"), deploy.location("labels")
                 )
         return service
+
+    def _resolve_bind(self, mount: dict[str, Any], source: Source, at: Location) -> None:
+        path = mount.get("source")
+        if path and isinstance(path, str) and mount.get("type") == "bind":
+            mount["source"] = bind_source(source, path, at, self._variables)
+            mount[EARLIER_SOURCE_KEY] = earlier_bind_source(source, path)
 
     def _environment(self, section: Section, source: Source) -> LocatedDict:
         values: dict[str, str | None] = {}
         for path in section.texts("env_file", single=True):
             at = section.location("env_file")
-            values.update(
-                _parse_env_file(source.read(_absolute(path, source.folder), at), path, at)
-            )
+            content = read_file(source, path, at, self._warnings)
+            values.update(_parse_env_file(content, path, at, self._variables))
         values.update(section.pairs("environment"))
         environment = {
             name: self._variables.get(name) if value is None else value
@@ -124,9 +125,7 @@ class LongForm:
     def _with_content(self, section: Section, entry: LocatedDict, source: Source) -> LocatedDict:
         """Add the content of a secret or config to its entry."""
         section.allow_only(_SECRET_KEYS)
-        origins = [
-            key for key in ("file", "content", "environment", "external") if section.raw(key)
-        ]
+        origins = [key for key in ORIGINS if section.raw(key)]
         if len(origins) > 1:
             raise DataError(
                 f"{section.name} has both {origins[0]} and {origins[1]}",
@@ -134,9 +133,7 @@ class LongForm:
             )
         file, variable = section.text("file"), section.text("environment")
         if file is not None:
-            entry[CONTENT_KEY] = source.read(
-                _absolute(file, source.folder), section.location("file")
-            )
+            entry[CONTENT_KEY] = read_file(source, file, section.location("file"), self._warnings)
         elif variable is not None:
             if variable not in self._variables:
                 raise DataError(
@@ -171,19 +168,21 @@ def expand_port(text: str, at: Location) -> list[LocatedDict]:
             f"'{text}' is not a port", at=at,
             hint='write "80", "8080:80", "8080:80/udp" or a range',
         )  # fmt: skip
-    if match["address"]:
+    if match["address"] not in _ALL_ADDRESSES:
         raise DataError(
             f"'{text}' has an address, but a swarm publishes ports on all addresses of a node",
             at=at, hint="remove the address",
         )  # fmt: skip
-    targets, published = _port_range(match["target"], at), _port_range(match["published"], at)
+    targets = _port_range(match["target"], at)
+    published = [] if match["published"] == "0" else _port_range(match["published"], at)
+    if published and len(targets) == 1:
+        targets *= len(published)
     unpublished: list[int | None] = [None] * len(targets)
     if published and len(published) != len(targets):
         raise DataError(f"'{text}': the two ranges differ in length", at=at)
+    protocol = (match["protocol"] or "tcp").lower()
     return [
-        _mapping(
-            at, target=target, published=port, protocol=match["protocol"] or "tcp", mode="ingress"
-        )
+        _mapping(at, target=target, published=port, protocol=protocol, mode="ingress")
         for target, port in zip(targets, published or unpublished, strict=True)
     ]
 
@@ -211,8 +210,8 @@ def _volume(text: str, at: Location) -> list[LocatedDict]:
     is_path = source.startswith(("/", ".", "~"))
     volume = _mapping(at, type="bind" if is_path else "volume", source=source, target=target)
     for option in parts[2].split(",") if len(parts) == 3 else ():
-        if option == "ro":
-            volume["read_only"] = True
+        if option in ("ro", "rw"):
+            volume["read_only"] = option == "ro"
         elif option == "nocopy":
             volume["volume"] = _mapping(at, nocopy=True)
         elif option in PROPAGATIONS:
@@ -227,21 +226,26 @@ def _reference(name: str, at: Location) -> list[LocatedDict]:
     return [_mapping(at, source=name)]
 
 
-def _extra_hosts(section: Section) -> dict[str, str | None]:
+def _extra_hosts(section: Section) -> dict[str, tuple[str, ...]]:
+    """Return the addresses of each name. They are tuples, so that a later file replaces them."""
     if isinstance(section.raw("extra_hosts"), dict):
-        return section.pairs("extra_hosts")
-    addresses: dict[str, str | None] = {}
-    for entry in section.texts("extra_hosts"):
+        entries = [f"{name}={ip}" for name, ip in section.pairs("extra_hosts").items() if ip]
+    else:
+        entries = section.texts("extra_hosts")
+    addresses: dict[str, tuple[str, ...]] = {}
+    for entry in entries:
         # "=" is the newer form. An IPv6 address contains colons.
         name, _, address = entry.partition("=" if "=" in entry else ":")
         if not address:
             raise section.invalid("extra_hosts", "a list of name:address")
-        addresses[name] = address.strip("[]")
+        addresses[name] = (*addresses.get(name, ()), address.strip("[]"))
     return addresses
 
 
-def _parse_env_file(data: bytes, name: str, at: Location) -> dict[str, str | None]:
-    """Parse ``KEY=value`` lines. A name without ``=`` has the value None.
+def _parse_env_file(
+    data: bytes, name: str, at: Location, variables: Mapping[str, str]
+) -> dict[str, str]:
+    """Parse ``KEY=value`` lines. A name without ``=`` is looked up in the variables.
 
     Raises:
         DataError: the file is not UTF-8, or a line does not start with the name of a variable.
@@ -250,8 +254,8 @@ def _parse_env_file(data: bytes, name: str, at: Location) -> dict[str, str | Non
         content = data.decode("utf-8")
     except UnicodeDecodeError:
         raise DataError(f"{name} is not UTF-8", at=at) from None
-    values: dict[str, str | None] = {}
-    for number, line in enumerate(content.lstrip("\ufeff").splitlines(), 1):
+    values: dict[str, str] = {}
+    for number, line in enumerate(content.lstrip("\ufeff").split("\n"), 1):
         text = line.strip()
         if not text or text.startswith("#"):
             continue
@@ -261,21 +265,9 @@ def _parse_env_file(data: bytes, name: str, at: Location) -> dict[str, str | Non
                 f"'{key}' is not the name of a variable", at=Location(name, number, 1),
                 hint="write KEY=value, or # in front of a comment",
             )  # fmt: skip
-        values[key] = value if separator else None
+        if separator or key in variables:
+            values[key] = value if separator else str(variables[key])
     return values
-
-
-def _path_on_node(path: str, folder: str, at: Location) -> str:
-    absolute = _absolute(path, folder)
-    if absolute.startswith("/"):
-        return absolute
-    raise DataError(
-        f"{path} is not an absolute path", at=at, hint="write an absolute path, such as /srv/data"
-    )
-
-
-def _absolute(path: str, folder: str) -> str:
-    return path if path.startswith(("/", "~")) else posixpath.normpath(folder + path)
 
 
 def _mapping(at: Location, **fields: Any) -> LocatedDict:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import shlex
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
@@ -13,6 +13,10 @@ from provision.located import location_of
 
 _TRUE = ("true", "yes", "on", "y", "1")
 _FALSE = ("false", "no", "off", "n", "0")
+_QUOTED = re.compile(r"""'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)""", re.DOTALL)
+_WORD = re.compile(
+    rf"""#[^\n]*|(?P<word>(?:{_QUOTED.pattern}|[^ \t\r\n'"\\])+)|(?P<open>['"\\])""", re.DOTALL
+)
 
 
 class Section:
@@ -97,8 +101,10 @@ class Section:
             raise self.invalid(key, "text")
         return text_of(value)
 
-    def choice(self, key: str, choices: Iterable[str]) -> str | None:
+    def choice(self, key: str, choices: Iterable[str], any_case: bool = False) -> str | None:
         value = self.text(key)
+        if value and any_case:
+            value = value.lower()
         if value is None or value in choices:
             return value
         raise self.invalid(key, f"one of: {', '.join(choices)}", did_you_mean(value, choices))
@@ -142,7 +148,7 @@ class Section:
         value = self._data.get(key)
         if value is None:
             return None
-        if isinstance(value, (int, float)) and value != 0:
+        if re.fullmatch(r"\s*[-+]?[\d.]*[1-9][\d.]*\s*", str(value)):
             raise self.invalid(key, "a duration", "add a unit, such as 10s")
         return self._parse_quantity(key, nanoseconds, "a duration such as 1m30s")
 
@@ -156,7 +162,9 @@ class Section:
 
     def _parse_quantity(self, key: str, parse: Callable[[str, Any], int], expected: str) -> int:
         try:
-            return parse(key, self._data[key])
+            # Docker also accepts +1s, .5s, 1.s and the Greek letter mu.
+            text = re.sub(r"(?<!\d)\.(?=\d)", "0.", str(self._data[key]).removeprefix("+"))
+            return parse(key, re.sub(r"(?<=\d)\.(?![\d.])", "", text).replace("\u03bc", "\u00b5"))
         except (ModuleFailed, OverflowError):
             raise self.invalid(key, expected) from None
 
@@ -223,10 +231,15 @@ class Section:
             return None
         if isinstance(value, list):
             return self.texts(key)
-        try:
-            return shlex.split(self.text(key) or "")
-        except ValueError as error:
-            raise self.invalid(key, f"a command line ({error})") from None
+        matches = list(_WORD.finditer(self.text(key) or ""))
+        if any(match["open"] for match in matches):
+            raise self.invalid(key, "a command line", "close its quote, or remove the last \\")
+        return [_QUOTED.sub(_unquote, match["word"]) for match in matches if match["word"]]
+
+
+def _unquote(match: re.Match[str]) -> str:
+    single, double, escaped = match.groups()
+    return single or escaped or re.sub(r'\\([$`"\\])', r"\1", double or "")
 
 
 def text_of(value: Any) -> str:

@@ -102,13 +102,15 @@ def service_spec(section: Section, name: str, names: Names, warnings: list[str])
         UpdateConfig=_update_config(deploy, "update_config"),
         RollbackConfig=_update_config(deploy, "rollback_config"),
         EndpointSpec=without_none(
-            Mode=deploy.choice("endpoint_mode", ("vip", "dnsrr")) or "vip",
+            Mode=deploy.choice("endpoint_mode", ("vip", "dnsrr"), any_case=True) or "vip",
             Ports=_ports(section) or None,
         ),
         TaskTemplate=without_none(
             ContainerSpec=container_spec(section, image, names),
             Resources=_resources(deploy),
-            RestartPolicy=_restart_policy(deploy),
+            RestartPolicy=_restart_policy(deploy)
+            if "restart_policy" in deploy
+            else _on_failure(section),
             Placement=_placement(deploy),
             LogDriver=_log_driver(section),
             Networks=_networks(section, name, names),
@@ -123,13 +125,15 @@ def _check_keys(section: Section, warnings: list[str]) -> None:
             raise DataError(
                 f"{section.name}: a swarm has no '{key}'", at=at, hint=REFUSED_KEYS[key]
             )
-        if key in IGNORED_KEYS and key in section:
+        is_used = key == "restart" and _on_failure(section)
+        if key in IGNORED_KEYS and key in section and not is_used:
             warnings.append(f"{at}: {section.name}.{key} is ignored: {IGNORED_KEYS[key]}")
     section.allow_only((*_SUPPORTED_KEYS, *IGNORED_KEYS))
 
 
 def _ports(section: Section) -> list[dict[str, Any]]:
     ports = []
+    taken = set()
     for port in section.entries("ports"):
         port.allow_only(("target", "published", "protocol", "mode", "name", "app_protocol"))
         target, published = port.number("target", 1), port.number("published", 0)
@@ -138,17 +142,24 @@ def _ports(section: Section) -> list[dict[str, Any]]:
         for key, number in (("target", target), ("published", published or 0)):
             if number > LAST_PORT:
                 raise port.invalid(key, "a port")
+        protocol = port.choice("protocol", ("tcp", "udp", "sctp"), any_case=True) or "tcp"
+        if published and (published, protocol) in taken:
+            raise DataError(
+                f"{section.name} publishes the port {published}/{protocol} twice",
+                at=port.at,
+                hint="remove one of the entries",
+            )
+        taken.add((published, protocol))
         ports.append(
             without_none(
-                Protocol=port.choice("protocol", ("tcp", "udp", "sctp")) or "tcp",
+                Protocol=protocol,
                 TargetPort=target,
                 PublishedPort=published or None,
-                PublishMode=port.choice("mode", ("ingress", "host")) or "ingress",
+                PublishMode=port.choice("mode", ("ingress", "host"), any_case=True) or "ingress",
             )
         )
-    if section.section("deploy").text("endpoint_mode") == "dnsrr" and any(
-        port["PublishMode"] == "ingress" for port in ports
-    ):
+    endpoint_mode = section.section("deploy").text("endpoint_mode") or ""
+    if endpoint_mode.lower() == "dnsrr" and any(port["PublishMode"] == "ingress" for port in ports):
         raise DataError(
             f"{section.name}: endpoint_mode dnsrr does not work with ports that are published "
             "through the routing mesh",
@@ -231,9 +242,13 @@ def _update_config(deploy: Section, key: str) -> dict[str, Any] | None:
     )
 
 
-def _restart_policy(deploy: Section) -> dict[str, Any] | None:
-    if "restart_policy" not in deploy:
-        return None
+def _on_failure(section: Section) -> dict[str, Any] | None:
+    """Return the policy for ``restart: on-failure[:N]``. A swarm ignores the other values."""
+    match = re.fullmatch(r"on-failure(?::([0-9]{1,9}))?", str(section.raw("restart")))
+    return match and {"Condition": "on-failure", "MaxAttempts": int(match[1] or 0)}
+
+
+def _restart_policy(deploy: Section) -> dict[str, Any]:
     policy = deploy.section("restart_policy")
     policy.allow_only(("condition", "delay", "max_attempts", "window"))
     return without_none(
@@ -275,8 +290,10 @@ def _resources(deploy: Section) -> dict[str, Any] | None:
     limits, reservations = resources.section("limits"), resources.section("reservations")
     limits.allow_only(("cpus", "memory", "pids"))
     reservations.allow_only(("cpus", "memory", "generic_resources"))
+    # -1 means no limit, as does a missing value.
+    pids = limits.number("pids", -1)
     return without_none(
-        Limits=without_none(**_cpus_and_memory(limits), Pids=limits.number("pids", 0)) or None,
+        Limits=without_none(**_cpus_and_memory(limits), Pids=None if pids == -1 else pids) or None,
         Reservations=without_none(
             **_cpus_and_memory(reservations), GenericResources=_generic_resources(reservations)
         )

@@ -9,10 +9,10 @@ from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.document import read_document
-from provision.compose.long_form import Source
 from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
+from provision.compose.sources import Source
 from provision.errors import DataError, Location, UsageError
 
 _NAME = re.compile(r"^[a-zA-Z0-9][a-zA-Z0-9_.-]*$")

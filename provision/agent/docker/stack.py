@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import time
 from typing import Any, Container, Dict, List, Mapping
 
@@ -16,6 +17,7 @@ from provision.agent.docker.stack_specs import (
     IMAGE_LABEL,
     Changes,
     differences,
+    keep_earlier_sources,
     other_mode,
     spec_for_update,
 )
@@ -61,8 +63,9 @@ class StackChange:
             service["Spec"]["Name"]: service
             for service in stack_objects(self._engine, "services", self._stack)
         }
+        specs = [self._prepare(spec, existing.get(spec["Name"])) for spec in self._args["services"]]
         parts.make()
-        requested = {spec["Name"]: parts.resolve(spec) for spec in self._args["services"]}
+        requested = {spec["Name"]: parts.resolve(spec) for spec in specs}
         for name, spec in requested.items():
             self._deploy_service(spec, existing.get(name))
         if self._args["prune"]:
@@ -90,6 +93,21 @@ class StackChange:
             changed=True,
         )
 
+    def _prepare(self, spec: Dict[str, Any], existing: Any) -> Dict[str, Any]:
+        """Return the Spec to deploy. Raises ModuleFailed if the service cannot change to it."""
+        name, current = spec["Name"], existing["Spec"] if existing else {}
+        if existing and other_mode(current, spec):
+            raise ModuleFailed(
+                f"cannot change the mode of service {name} from {', '.join(current['Mode'])} to "
+                f"{', '.join(spec['Mode'])}, because a swarm does not allow that; restore "
+                "deploy.mode, or give the service another name"
+            )
+        spec = copy.deepcopy(spec)
+        for warning in keep_earlier_sources(current, spec):
+            self._hints.append(f"service {name} {warning}")
+            self._task.emit(f"warning: service {name} {warning}\n")
+        return spec
+
     def _deploy_service(self, requested: Dict[str, Any], existing: Any) -> None:
         name = requested["Name"]
         current_spec = existing["Spec"] if existing else {}
@@ -105,14 +123,6 @@ class StackChange:
             return
         self._add_kernel_hints(name, requested)
         path = f"/services/{segment(existing['ID'])}"
-        if other_mode(current_spec, requested):
-            if not self._task.check:
-                self._engine.delete(path)
-                self._create(requested)
-            self._record_change(
-                f"Recreated service {name}, because its mode differs", name, changed
-            )
-            return
         if not self._task.check:
             query = {"registryAuthFrom": "spec"}
             update_object(

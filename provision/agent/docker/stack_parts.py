@@ -134,7 +134,9 @@ class Parts:
                 for spec in (service["Spec"], service.get("PreviousSpec") or {}):
                     used.update(references(spec, kind))
             for stored in stack_objects(self._engine, kind, self._stack):
-                versioned = VERSION_LABEL in (stored["Spec"].get("Labels") or {})
+                # An object with a name of the user's choice may be meant for other stacks.
+                version = (stored["Spec"].get("Labels") or {}).get(VERSION_LABEL)
+                versioned = version and stored["Spec"]["Name"].endswith(f"-{version}")
                 if versioned and stored["ID"] not in used:
                     if not self._check:
                         remove(self._engine, kind, stored["ID"])
@@ -173,8 +175,12 @@ class Parts:
                     "name"
                 )
             return
+        if not body:
+            return
+        # The Engine shows the content of a config, but never that of a secret.
         version = (existing["Spec"].get("Labels") or {}).get(VERSION_LABEL)
-        if version and body and version != body["Labels"].get(VERSION_LABEL, version):
+        other_data = existing["Spec"].get("Data") not in (None, body.get("Data"))
+        if other_data or (version and version != body["Labels"].get(VERSION_LABEL, version)):
             raise ModuleFailed(
                 f"{kind[:-1]} {name} exists with other content, which cannot be changed: remove "
                 "its name from the compose file, so that it gets a new name with each content"

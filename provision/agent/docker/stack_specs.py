@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import copy
 import json
+import re
 from typing import Any, Dict, List, Mapping, Tuple
 
 from provision.agent.docker.service_fields import without_digest
 
 STACK_LABEL = "com.docker.stack.namespace"
 IMAGE_LABEL = "com.docker.stack.image"
+EARLIER_SOURCE = "EarlierSource"
+"""A key of a requested bind mount: the other folder that earlier releases mounted for its path."""
 
 # The Engine's defaults for omitted values. It adds some of them to a service's Spec.
 _DEFAULTS = {
@@ -43,13 +46,15 @@ _ORDERED_LISTS = (
     "TaskTemplate.Placement.Preferences",
 )
 """Lists whose order matters. Other clients may write all other lists in another order."""
+_NAMED_VALUES = ("Labels", "TaskTemplate.ContainerSpec.Labels", "TaskTemplate.LogDriver.Options")
+"""Mappings in which an empty value differs from a missing one."""
 _MODE_DEFAULTS = {"Replicated": {"Replicas": 1}, "Global": {}}
 Changes = Dict[str, Tuple[Any, Any]]
 
 
 def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, Any]) -> Changes:
     """Return the differences: dotted path -> (current, requested)."""
-    current, requested = _flatten(current_spec), _flatten(requested_spec)
+    current, requested = _flatten(_canonical(current_spec)), _flatten(_canonical(requested_spec))
     image = "TaskTemplate.ContainerSpec.Image"
     # A client may have added the default tag, or the digest of the requested image.
     if "@" not in str(requested.get(image)):
@@ -61,6 +66,24 @@ def differences(current_spec: Mapping[str, Any], requested_spec: Mapping[str, An
         for path in sorted(set(current) | set(requested))
         if current.get(path) != requested.get(path)
     }
+
+
+def keep_earlier_sources(current: Mapping[str, Any], requested: Dict[str, Any]) -> List[str]:
+    """Keep the folders that an earlier release mounted in the requested Spec. Return warnings."""
+    mounted = {mount["Target"]: mount.get("Source") for mount in _mounts(current)}
+    rule = "relative paths start at the folder of the first Compose file"
+    warnings = []
+    for mount in _mounts(requested):
+        earlier, source = mount.pop(EARLIER_SOURCE, None), mount.get("Source")
+        if earlier and mounted.get(mount["Target"]) == earlier:
+            mount["Source"] = earlier
+            warnings.append(
+                f"keeps its mount of {earlier}, although the path now means {source}, because "
+                f"{rule}; write the absolute path of the folder that you want"
+            )
+        elif earlier and mounted.get(mount["Target"]) != source:
+            warnings.append(f"mounts {source} and not {earlier}, because {rule}")
+    return warnings
 
 
 def spec_for_update(current: Mapping[str, Any], requested: Mapping[str, Any]) -> Dict[str, Any]:
@@ -88,11 +111,39 @@ def references(spec: Mapping[str, Any], kind: str) -> List[str]:
     return [str(reference.get(title + "ID")) for reference in container_spec.get(title + "s") or ()]
 
 
+def _mounts(spec: Mapping[str, Any]) -> List[Dict[str, Any]]:
+    return ((spec.get("TaskTemplate") or {}).get("ContainerSpec") or {}).get("Mounts") or []
+
+
+def _canonical(original: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return a Spec with one spelling of the settings that clients write in different ways."""
+    spec = copy.deepcopy(dict(original))
+    task = spec.get("TaskTemplate") or {}
+    container = task.get("ContainerSpec") or {}
+    container["Image"] = re.sub(r"^docker\.io/(library/)?", "", container.get("Image") or "")
+    container["Env"] = [entry for entry in container.get("Env") or () if "=" in entry]
+    added, dropped = (set(container.get(key) or ()) for key in ("CapabilityAdd", "CapabilityDrop"))
+    added, dropped = ({"ALL"} if "ALL" in names else names for names in (added, dropped))
+    container.update(CapabilityAdd=sorted(added), CapabilityDrop=sorted(dropped - added))
+    for reference in container.get("Configs") or ():
+        file = reference.get("File") or {}
+        file["Name"] = "/" + file.get("Name", "").lstrip("/")
+    for network in task.get("Networks") or ():
+        network["Aliases"] = sorted(set(network.get("Aliases") or ()))
+    for key in ("UpdateConfig", "RollbackConfig"):
+        # The Engine omits a Monitor of 0.
+        if (spec.get(key) or {}).get("Monitor") == 0:
+            del spec[key]["Monitor"]
+    return spec
+
+
 def _flatten(spec: Mapping[str, Any]) -> Dict[str, Any]:
     values: Dict[str, Any] = {}
 
     def put(path: str, value: Any) -> None:
-        if isinstance(value, Mapping) and value:
+        if path in _NAMED_VALUES:
+            values.update({f"{path}.{key}": text for key, text in (value or {}).items()})
+        elif isinstance(value, Mapping) and value:
             for key, inner in value.items():
                 # A label's name may contain dots. That is harmless, because paths are never split.
                 put(f"{path}.{key}" if path else str(key), inner)

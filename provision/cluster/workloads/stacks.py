@@ -20,8 +20,10 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, manager_of
 from provision.cluster.network_check import overlay_mtu
 from provision.compose import Source, load_stack
+from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
+from provision.text_files import decode, read_bytes
 from provision.transport.pool import SessionPool
 from provision.verify.checks.network import MTU_OPTION
 from provision.waiting import attempts
@@ -67,7 +69,7 @@ def read_stack(name: str, files: Sequence[str], variables: Mapping[str, str]) ->
         DataError: a file is invalid.
         UsageError: the stack's name is invalid.
     """
-    return load_stack(name, [_source(file) for file in files], variables)
+    return load_stack(name, in_first_folder([_source(file) for file in files]), variables)
 
 
 def deploy(
@@ -232,16 +234,12 @@ def _source(file: str) -> Source:
     if file == STDIN:
         return Source(sys.stdin.read(), "standard input", f"{Path.cwd()}/", _read_file)
     path = Path(file)
-    content = _read_file(file, Location(file))
-    try:
-        text = content.decode("utf-8")
-    except UnicodeDecodeError:
-        raise DataError("this Compose file is not UTF-8 text", at=Location(file)) from None
+    text = decode(_read_file(file, Location(file)), file)
     return Source(text, file, f"{path.absolute().parent}/", _read_file)
 
 
 def _read_file(path: str, at: Location) -> bytes:
     try:
-        return Path(path).expanduser().read_bytes()
+        return read_bytes(Path(path).expanduser())
     except OSError as error:
         raise DataError(f"cannot read {path}: {error.strerror}", at=at) from None

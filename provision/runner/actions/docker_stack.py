@@ -15,14 +15,17 @@ from provision.agent.modules.docker_stack import RETURNS, SHARED_PARAMS
 from provision.agent.modules.docker_stack import SPEC as MODULE
 from provision.agent.spec import Param, Spec
 from provision.compose import Source, load_stack
+from provision.compose.sources import in_first_folder
 from provision.errors import DataError, Location, ProvisionError, TaskFailed
 from provision.runner.context import Action, TaskContext
 from provision.runner.outcome import Result
+from provision.text_files import decode
 
 _COMPOSE = Param(
     "compose",
     "Compose files of version 3, as paths on the node or as mappings. Later files override earlier "
-    "ones. ${NAME} in a file is replaced by a variable of the task's environment.",
+    "ones. Relative paths in them start at the folder of the first file. ${NAME} is replaced by a "
+    "variable of the task's environment.",
     type="list",
     elements="raw",
 )
@@ -38,7 +41,7 @@ def run(context: TaskContext) -> Result:
     node_files = _NodeFiles(context)
     try:
         sources = [node_files.source(entry, number) for number, entry in enumerate(compose, 1)]
-        stack = load_stack(str(args["name"]), sources, context.env)
+        stack = load_stack(str(args["name"]), in_first_folder(sources), context.env)
     except DataError as error:
         raise TaskFailed(str(error.message), at=error.at, hint=error.hint) from None
     except ProvisionError as error:
@@ -63,16 +66,17 @@ class _NodeFiles:
         at = self._context.task.at
         if isinstance(entry, dict):
             name = str(at) if at else f"compose[{number}]"
-            return Source(entry, name, "", self._read_absolute)
+            return Source(entry, name, "", self._read_absolute, home=self._home)
         if not isinstance(entry, str):
             raise DataError(f"compose[{number}] is neither a path nor a mapping", at=at)
         content = self._read(entry, at or Location(entry))
         folder = posixpath.join(posixpath.dirname(entry), "")
-        try:
-            text = content.decode("utf-8")
-        except UnicodeDecodeError:
-            raise DataError("this compose file is not UTF-8", at=Location(entry)) from None
-        return Source(text, entry, folder, self._read)
+        return Source(decode(content, entry), entry, folder, self._read, home=self._home)
+
+    def _home(self) -> str | None:
+        result = self._context.call("stat", {"path": "~"}, check=False)
+        home: str | None = result.get("stat", {}).get("path")
+        return home
 
     def _read(self, path: str, at: Location) -> bytes:
         result = self._context.call("slurp", {"src": path}, check=False)

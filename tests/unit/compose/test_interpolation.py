@@ -27,6 +27,10 @@ def fill(text, **values):
         ("${A-d}", {}, "d"),
         ("${A:-${B:-c}}", {"B": "b"}, "b"),
         ("${A:-${B:-c}}", {}, "c"),
+        ("${A:-$2y$05$abc}", {"abc": "x"}, "$2y$05$abc"),
+        ("${A:-$apr1$salt$hash}", {}, "$apr1$salt$hash"),
+        ("${A:-$$2y$$05}", {}, "$2y$05"),
+        ("${A:-$B/c}", {"B": "b"}, "b/c"),
         ("${A:+set}", {"A": "x"}, "set"),
         ("${A:+set}", {"A": ""}, ""),
         ("${A+set}", {"A": ""}, "set"),
@@ -58,6 +62,14 @@ def test_there_is_one_warning_per_variable_without_value():
     assert variables.text("$A $A ${B-}", AT) == "  "
     assert len(warnings) == 1
     assert "A has no value" in warnings[0]
+
+
+def test_a_default_that_docker_reads_differently_has_a_warning_without_its_text():
+    warnings: list[str] = []
+    assert Variables({}, warnings).text("${A:-pa$$word} ${B:-${C:-c}}", AT) == "pa$word c"
+    (warning,) = warnings
+    assert "default of A" in warning
+    assert "word" not in warning
 
 
 @given(st.text())

@@ -62,6 +62,7 @@ def test_order_and_the_default_tag_do_not_count_as_differences():
         ({"Mode": {"Replicated": {"Replicas": 0}}}, "Mode.Replicated"),
         ({"UpdateConfig": {"Parallelism": 0}}, "UpdateConfig.Parallelism"),
         ({"Labels": {}}, "Labels.com.docker.stack.namespace"),
+        ({"Labels": {**DESIRED_SPEC["Labels"], "empty": ""}}, "Labels.empty"),
         ({"EndpointSpec": {"Mode": "dnsrr"}}, "EndpointSpec.Mode"),
     ],
 )

@@ -68,6 +68,18 @@ def test_a_stack_is_deployed(project: Project, engine: Any, tmp_path: Path) -> N
     assert "sesame" not in str(run.events)
 
 
+def test_paths_start_at_the_first_file_or_at_the_home_folder(
+    project: Project, engine: Any, tmp_path: Path
+) -> None:
+    (tmp_path / "prod").mkdir()
+    (tmp_path / "base.yml").write_text("services: {web: {image: i}}", encoding="utf-16")
+    (tmp_path / "prod/more.yml").write_text("services: {web: {volumes: ['./a:/a', '~/b:/b']}}")
+    assert deploy(project, engine, f"{tmp_path}/base.yml, {tmp_path}/prod/more.yml").exit_code == 0
+    (spec,) = (body for _, _, path, _, body in engine.requests if path == "/services/create")
+    mounts = spec["TaskTemplate"]["ContainerSpec"]["Mounts"]
+    assert [mount["Source"] for mount in mounts] == [f"{tmp_path}/a", f"{Path.home()}/b"]
+
+
 def test_check_mode_creates_nothing(project: Project, engine: Any, tmp_path: Path) -> None:
     (tmp_path / "stack.yml").write_text(FILE)
     (tmp_path / "pw.txt").write_text("x")
