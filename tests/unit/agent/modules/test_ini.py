@@ -9,11 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from provision.agent import editing
-from provision.agent.modules import ini_file
+from provision.agent import editing, ini_document
 
 TEXT = "top = 1\n[a]\n# x = 0\nx = 1\n\n[b]\n;y = 2\nm = 1\nm = 2\n"
-STYLE = ini_file.Style(tight=False, lenient=False)
+STYLE = ini_document.Style(tight=False, lenient=False)
 
 
 @pytest.mark.parametrize(
@@ -76,18 +75,18 @@ def test_a_section_is_selected_by_its_options(call: Any, tmp_path: Path) -> None
 
 @given(st.text("[]=#; \nab", max_size=60), st.sampled_from(["a", "b", None]))
 def test_setting_an_option_changes_nothing_else(text: str, section: str | None) -> None:
-    document = ini_file.Document(editing.lines_of(text), STYLE)
+    document = ini_document.Document(editing.lines_of(text), STYLE)
     original_text = document.text()
     assert original_text == text + ("\n" if text and not text.endswith("\n") else "")
     target = document.find(section) or document.add(section)
     document.set(target, "key", ["v"], exclusive=True, inactive=False)
-    reparsed = ini_file.Document(editing.lines_of(document.text()), STYLE)
+    reparsed = ini_document.Document(editing.lines_of(document.text()), STYLE)
     written_section = reparsed.find(section)
     assert written_section is not None
     assert reparsed.set(written_section, "key", ["v"], exclusive=True, inactive=False) == ""
     assert reparsed.unset(written_section, "key", None)
     assert sorted(reparsed.text().split("\n")) == sorted(
-        ini_file.Document(editing.lines_of(original_text), STYLE).text().split("\n")
+        ini_document.Document(editing.lines_of(original_text), STYLE).text().split("\n")
         + (
             [f"[{section}]"]
             if f"[{section}]" not in map(str.rstrip, original_text.split("\n")) and section
