@@ -141,6 +141,8 @@ def backup(path: str) -> str:
                 target.flush()
                 os.fchown(handle, info.st_uid, info.st_gid)
                 shutil.copystat(original, safe_path.of_descriptor(handle, name))
+                if (info.st_uid, info.st_gid) != (os.geteuid(), os.getegid()):
+                    os.fchown(handle, info.st_uid, info.st_gid)  # clears set-ID bits, as in Ansible
     except OSError as error:
         raise ModuleFailed(f"cannot back up {path}: {error.strerror}") from None
     return copy
@@ -178,6 +180,7 @@ def replace(
     owner: Tuple[int, int] = (-1, -1),
     check: Optional[Callable[[str], None]] = None,
     unsafe_writes: bool = False,
+    times: Optional[Tuple[int, int]] = None,
 ) -> None:
     """Replace a file atomically: readers see the old or the new content, never a part.
 
@@ -187,6 +190,7 @@ def replace(
         owner: the user ID and group ID. -1 keeps the current file's.
         check: called with the temporary file's path before the file is replaced.
         unsafe_writes: write in place if the file cannot be replaced.
+        times: the access time and the modification time in nanoseconds. None is now.
 
     Raises:
         ModuleFailed: the file cannot be written, or ``check`` fails. The old file is untouched.
@@ -194,7 +198,7 @@ def replace(
     old_status = safe_path.status(path)
     uid, gid = owner
     if mode is None:
-        mode = stat.S_IMODE(old_status.st_mode) if old_status else 0o666 & ~umask()
+        mode = default_mode(old_status, owner)
     if old_status:
         uid = old_status.st_uid if uid == -1 else uid
         gid = old_status.st_gid if gid == -1 else gid
@@ -219,10 +223,25 @@ def replace(
                     with contextlib.suppress(OSError, AttributeError):  # macOS has no setxattr
                         os.setxattr(handle, _ACL, os.getxattr(name, _ACL, follow_symlinks=False))
                 os.fchmod(file.fileno(), mode)
+                if times:
+                    os.utime(file.fileno(), ns=times)
                 os.fsync(file.fileno())
             _move(temporary, name, unsafe_writes)
     except OSError as error:
         raise ModuleFailed(f"cannot write {path}: {error.strerror or error}") from None
+
+
+def default_mode(old_status: Optional[os.stat_result], owner: Tuple[int, int]) -> int:
+    """Return the mode of a file that replaces one with this status, or of a new file.
+
+    As with chown, a new owner or group does not inherit the set-ID bits of a program.
+    """
+    if not old_status:
+        return 0o666 & ~umask()
+    mode = stat.S_IMODE(old_status.st_mode)
+    if owner[0] in (-1, old_status.st_uid) and owner[1] in (-1, old_status.st_gid):
+        return mode
+    return mode & ~stat.S_ISUID & ~(stat.S_ISGID if mode & stat.S_IXGRP else 0)
 
 
 def _folder_for_temporary(name: str, unsafe_writes: bool) -> str:

@@ -10,8 +10,9 @@ from provision.agent.files import umask
 from provision.agent.task import ModuleFailed
 
 _OCTAL = re.compile(r"^(0o)?[0-7]+$")
-_CLAUSE = r"^([ugoa]*)((?:[-+=](?:[rwxXst]*|[ugo]))+)$"
-_STEP = r"([-+=])([rwxXst]*|[ugo])(?=[-+=]|$)"
+_CLAUSE = r"^([ugoa]*)((?:[-+=][rwxXstugo]*)+)$"
+_STEP = r"([-+=])([rwxXstugo]*)"
+_SPECIAL = {"u": ("s", stat.S_ISUID), "g": ("s", stat.S_ISGID), "o": ("t", stat.S_ISVTX)}
 _SHIFT = {"u": 6, "g": 3, "o": 0}
 
 
@@ -55,37 +56,22 @@ def _symbolic(text: str, current: int, directory: bool) -> int:
         masked = 0 if match.group(1) else umask()
         classes = match.group(1).replace("a", "ugo") or "ugo"
         for operator, permissions in re.findall(_STEP, match.group(2)):
-            selected, cleared = 0, 0
             for scope in classes:
-                selected |= _bits_for(scope, permissions, bits, directory)
-                cleared |= 0o7 << _SHIFT[scope]
-            selected &= ~masked
-            if "t" in permissions:
-                selected |= stat.S_ISVTX
-            if operator == "+":
-                bits |= selected
-            elif operator == "-":
-                bits &= ~selected
-            else:
-                special = 0
-                if not directory:
-                    special |= stat.S_ISUID if "u" in classes else 0
-                    special |= stat.S_ISGID if "g" in classes else 0
-                bits = (bits & ~cleared & ~special) | selected
+                selected = _bits_for(scope, permissions, bits, directory, masked)
+                if operator == "=":
+                    bits &= ~(0o7 << _SHIFT[scope] | _SPECIAL[scope][1])
+                bits = bits & ~selected if operator == "-" else bits | selected
     return bits
 
 
-def _bits_for(classes: str, permissions: str, current: int, directory: bool) -> int:
-    if permissions in ("u", "g", "o"):
-        return ((current >> _SHIFT[permissions]) & 0o7) << _SHIFT[classes]
-    bits = 0
-    if "r" in permissions:
-        bits |= 4
-    if "w" in permissions:
-        bits |= 2
-    if "x" in permissions or ("X" in permissions and (directory or current & 0o111)):
-        bits |= 1
-    bits <<= _SHIFT[classes]
-    if "s" in permissions:
-        bits |= {"u": stat.S_ISUID, "g": stat.S_ISGID, "o": 0}[classes]
+def _bits_for(scope: str, permissions: str, current: int, directory: bool, masked: int) -> int:
+    """Return the bits that letters such as ``rX`` or ``u`` select for one of u, g and o."""
+    shift = _SHIFT[scope]
+    values = {letter: value & ~(masked >> shift) for letter, value in zip("rwx", (4, 2, 1))}
+    values["X"] = values["x"] if directory or current & 0o111 else 0
+    values.update((letter, current >> other & 0o7) for letter, other in _SHIFT.items())
+    special_letter, special_bit = _SPECIAL[scope]
+    bits = special_bit if special_letter in permissions else 0
+    for letter in permissions:
+        bits |= values.get(letter, 0) << shift
     return bits

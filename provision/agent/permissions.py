@@ -96,6 +96,20 @@ def ids(args: Mapping[str, Any]) -> Tuple[int, int]:
     return uid, gid
 
 
+def validate(args: Mapping[str, Any], check: bool) -> None:
+    """Raise ModuleFailed for an invalid mode, owner, group or flag, before anything changes.
+
+    In check mode, assume that an earlier task would have created a missing owner or group.
+    """
+    for name in ("mode", "directory_mode"):
+        if args.get(name) not in (None, ""):
+            modes.parse_mode(args[name])
+    if args.get("attributes"):
+        wanted_flags(args["attributes"], "")
+    if not check:
+        ids(args)
+
+
 def _requested_ids(args: Mapping[str, Any]) -> Tuple[Optional[int], Optional[int]]:
     """Return the same as ``ids``, with None for a user or group that does not exist."""
     owner, group = args.get("owner"), args.get("group")
@@ -109,9 +123,9 @@ def new_mode(args: Mapping[str, Any], path: str) -> Optional[int]:
     """Return the mode for a regular file that is about to be written, or None if none is given."""
     if args.get("mode") in (None, ""):
         return None
-    info = safe_path.status(path)
-    current = stat.S_IMODE(info.st_mode) if info else 0o666 & ~files.umask()
-    return modes.parse_mode(args["mode"], current)
+    uid, gid = _requested_ids(args)
+    owner = (-1 if uid is None else uid, -1 if gid is None else gid)
+    return modes.parse_mode(args["mode"], files.default_mode(safe_path.status(path), owner))
 
 
 def apply(path: str, args: Mapping[str, Any], check: bool, follow: bool = True) -> Change:
@@ -143,6 +157,9 @@ def _apply(path: str, name: str, args: Mapping[str, Any], check: bool, follow: b
     after: Dict[str, Any] = {}
     try:
         _apply_owner(path, args, check, follow, info, before, after)
+        if after and not check:
+            # chown clears set-ID bits. A symbolic mode must not restore them for the new owner.
+            info = os.stat(path, follow_symlinks=follow)
         _apply_mode(path, args, check, follow, info, before, after)
         _apply_context(path, name, args, check, follow, before, after)
     except OSError as error:
@@ -178,12 +195,15 @@ def replace(
     content: Union[bytes, str, Iterable[bytes]],
     args: Mapping[str, Any],
     check: Optional[Callable[[str], None]] = None,
+    times: Optional[Tuple[int, int]] = None,
 ) -> None:
     """Replace a file atomically like files.replace, and apply its permissions from ``args``.
 
     Raises:
         ModuleFailed: the file cannot be written, or its permissions cannot be set.
     """
+    if args.get("attributes"):
+        wanted_flags(args["attributes"], "")
     context = selinux.context_of(path, follow=True)
     files.replace(
         path,
@@ -192,6 +212,7 @@ def replace(
         owner=ids(args),
         check=check,
         unsafe_writes=bool(args.get("unsafe_writes")),
+        times=times,
     )
     if context is not None and context != selinux.context_of(path):
         with safe_path.pinned(path) as pinned:
@@ -243,9 +264,8 @@ def _apply_mode(
     bits = modes.parse_mode(args["mode"], current_mode, stat.S_ISDIR(info.st_mode))
     if bits != current_mode:
         before["mode"], after["mode"] = f"{current_mode:04o}", f"{bits:04o}"
-    # chown clears set-id bits, so the mode has to be set again afterwards.
-    if not check and (bits != current_mode or (after and bits & 0o6000)):
-        os.chmod(path, bits)
+        if not check:
+            os.chmod(path, bits)
 
 
 def _apply_context(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import stat
-from typing import Any, Dict, Iterator, List, Optional, Union
+from typing import Any, Dict, Iterator, Optional, Tuple, Union
 
 from provision.agent import file_info, files, permissions, safe_path
 from provision.agent.files import sha1
@@ -27,7 +27,7 @@ SPEC = Spec(
             "The file or directory to copy, on the controller or, with remote_src, on the node.",
             type="path",
         ),
-        Param("content", "The file's content, instead of src."),
+        Param("content", "The file's content, instead of src.", structure="json"),
         Param("remote_src", "src is on the node.", type="bool", default=False),
         *permissions.PARAMS,
         Param("directory_mode", "Permissions of new directories.", type="raw"),
@@ -191,12 +191,13 @@ def _destination(task: ModuleTask, name: Optional[str]) -> str:
         if not name:
             raise task.fail(f"dest {dest} is a directory; with content, dest must name a file")
         if ends_with_slash and not os.path.isdir(dest) and not task.check:
+            permissions.validate(task.args, False)
             permissions.make_directories(task, dest)
         dest = os.path.join(dest, name)
     # A link without a target is replaced, because it cannot be followed.
     if task.args["follow"] and os.path.islink(dest) and os.path.exists(dest):
         dest = safe_path.resolve(dest)
-    if os.path.isdir(dest):
+    if os.path.isdir(dest) and task.args["force"]:
         raise task.fail(f"{dest} is a directory, not a file", dest=dest)
     return dest
 
@@ -224,10 +225,10 @@ def put(
         "src": source,
         "checksum": checksum,
     }
+    if os.path.lexists(dest) and not args["force"]:
+        return {"changed": False, "dest": dest, "src": source, "msg": "file already exists"}
     if os.path.lexists(dest) and not exists and not os.path.islink(dest):
         raise task.fail(f"{dest} exists and is not a regular file", dest=dest)
-    if exists and not args["force"]:
-        return {"changed": False, "dest": dest, "src": source, "msg": "file already exists"}
     replaced_link = os.path.islink(dest)
     same_content = exists and not replaced_link and _has_content(dest, checksum, args.get("size"))
     if same_content:
@@ -251,12 +252,22 @@ def put(
         result["md5sum"] = files.md5sum(content)
     if task.check or not parent:
         return dict(result, **file_info.describe(dest))
+    permissions.validate(dict(args, directory_mode=None), False)
+    validator = files.validator(task, args["validate"])
     if args["backup"] and exists:
         result["backup_file"] = files.backup(dest)
     if isinstance(content, IncomingContent):
         content = _verified(task, content, checksum)
-    permissions.replace(dest, content, args, files.validator(task, args["validate"]))
+    permissions.replace(dest, content, args, validator, _times(content))
     return dict(result, **file_info.describe(dest))
+
+
+def _times(content: Any) -> Optional[Tuple[int, int]]:
+    """Return the times of a source on the node, which its copy gets too."""
+    if not isinstance(content, str):
+        return None
+    info = os.stat(content)
+    return info.st_atime_ns, info.st_mtime_ns
 
 
 def _has_content(path: str, checksum: str, size: Optional[int]) -> bool:
@@ -274,59 +285,85 @@ def copy_directory(task: ModuleTask, src: str, dest: str) -> Dict[str, Any]:
     """
     root = dest if src.endswith("/") else os.path.join(dest, os.path.basename(src))
     if os.path.lexists(dest) and not os.path.isdir(dest):
+        if not task.args["force"]:
+            return {"changed": False, "dest": dest, "src": src, "msg": "file already exists"}
         raise task.fail(f"cannot copy the directory {src} over {dest}, which is not a directory")
-    changed_paths: List[str] = []
+    real_src, real_root = os.path.realpath(src), os.path.realpath(root)
+    if real_root.startswith(os.path.join(real_src, "")):
+        raise task.fail(f"cannot copy the directory {src} into itself, to {root}")
+    keeps_mode = task.args["mode"] == "preserve"
+    permissions.validate(dict(task.args, mode=None) if keeps_mode else task.args, task.check)
+    # A dry run finds every conflict before the first file is replaced.
+    changed = _copy_tree(ModuleTask(task.args, check=True), src, root)
+    if changed and not task.check:
+        _copy_tree(task, src, root)
+    result = {"changed": changed, "src": src, "dest": dest, "checksum": None, "md5sum": None}
+    return dict(result, **file_info.describe(dest))
+
+
+def _copy_tree(task: ModuleTask, src: str, root: str) -> bool:
+    changed = False
     for folder, directories, names in os.walk(safe_path.without_trailing_slashes(src)):
         relative = os.path.relpath(folder, src)
         target = os.path.normpath(os.path.join(root, relative))
         if not os.path.isdir(target):
-            changed_paths.append(target)
+            if os.path.lexists(target):
+                raise task.fail(f"cannot replace {target} with a directory")
+            changed = True
             if not task.check:
                 permissions.make_directories(task, target)
                 if task.args["directory_mode"] is None:
                     mode = os.stat(folder).st_mode & 0o777 | 0o700  # writable for the copy
                     permissions.apply(target, dict(task.args, mode=mode), False)
+        elif relative != ".":  # an existing destination such as /etc keeps its owner
+            changed = _set_owner(task, target) or changed
         # os.walk lists links to directories as directories, but does not descend into them.
         links = [name for name in directories if os.path.islink(os.path.join(folder, name))]
         for name in names + links:
             if _copy_entry(task, os.path.join(folder, name), os.path.join(target, name)):
-                changed_paths.append(os.path.join(target, name))
-    result: Dict[str, Any] = {"changed": bool(changed_paths), "src": src, "dest": dest}
-    result.update(checksum=None, md5sum=None)
-    return dict(result, **file_info.describe(dest))
+                changed = True
+    return changed
+
+
+def _set_owner(task: ModuleTask, path: str) -> bool:
+    owner = {name: task.args[name] for name in ("owner", "group")}
+    return permissions.apply(path, owner, task.check, follow=False).changed
 
 
 def _copy_link(task: ModuleTask, src: str, dest: str) -> bool:
     target = os.readlink(src)
     if os.path.islink(dest) and os.readlink(dest) == target:
-        return False
-    if os.path.isdir(dest) and not os.path.islink(dest):
-        raise task.fail(f"cannot replace the directory {dest} with a link")
+        return _set_owner(task, dest)
+    if os.path.lexists(dest) and not os.path.islink(dest):
+        raise task.fail(f"refusing to replace {dest} with a copy of the link {src}")
     if not task.check:
         with safe_path.pinned_name(dest) as name:
             if os.path.lexists(name):
                 os.unlink(name)
             os.symlink(target, name)
+        _set_owner(task, dest)
     return True
 
 
 def _copy_entry(task: ModuleTask, src: str, dest: str) -> bool:
+    if os.path.lexists(dest) and not task.args["force"]:
+        return False
     if os.path.islink(src) and not (task.args["local_follow"] and os.path.isfile(src)):
         return _copy_link(task, src, dest)
     if not os.path.isfile(src):
         return False
+    if os.path.exists(dest) and not os.path.isfile(dest):
+        raise task.fail(f"cannot replace {dest} with a file, because it is not a regular file")
     args = dict(task.args)
     if args["mode"] in (None, "preserve"):
         args["mode"] = os.stat(src).st_mode & 0o777
-    if os.path.isfile(dest) and not os.path.islink(dest):
-        if files.digest(src) == files.digest(dest):
-            if task.args["mode"] is None:
-                args["mode"] = None
-            return permissions.apply(dest, args, task.check).changed
-        if not args["force"]:
-            return False
+    is_file = os.path.isfile(dest) and not os.path.islink(dest)
+    if is_file and files.digest(src) == files.digest(dest):
+        if task.args["mode"] is None:
+            args["mode"] = None
+        return permissions.apply(dest, args, task.check).changed
     if not task.check:
         if args["backup"] and os.path.isfile(dest):
             files.backup(dest)
-        permissions.replace(dest, src, args)
+        permissions.replace(dest, src, args, times=_times(src))
     return True

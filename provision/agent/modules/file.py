@@ -77,6 +77,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     elif args["follow"] and state in ("directory", "file") and before == "link":
         path = safe_path.resolve(path)
         before = file_info.state_of(path)
+    if state not in ("absent", "link"):
+        permissions.validate(args, task.check)
+    if state != "absent":
+        _requested_times(task, "preserve")
     change = _Change(path, before)
     _STATES[state](task, path, before, change)
     return change.result(task, state)
@@ -110,7 +114,7 @@ class _Change:
         if task.args["path"].rstrip("/") == self.path:
             result["path"] = task.args["path"]
         if state in ("link", "hard", "touch"):
-            result["dest"] = self.path
+            result["dest"] = result["path"]
         if state in ("link", "hard"):
             result["src"] = task.args["src"]
             followed = task.args["follow"] and os.path.exists(self.path)
@@ -122,8 +126,15 @@ class _Change:
 
 
 def _ensure_absent(task: ModuleTask, path: str, before: str, change: _Change) -> None:
-    if before == "absent":
+    # A trailing slash asks for a directory. It is often what an empty variable leaves of a path.
+    if before == "absent" or (task.args["path"].endswith("/") and not os.path.isdir(path)):
         return
+    if os.path.basename(path) in ("", ".", ".."):
+        raise task.fail(
+            f"refusing to remove {path}: it is the root directory, or ends with . or ..; check "
+            "the variables in path",
+            path=path,
+        )
     change.becomes("absent")
     if task.diff and before == "directory":
         change.before["path_content"] = _content(path)
@@ -166,11 +177,16 @@ def _ensure_directory(task: ModuleTask, path: str, before: str, change: _Change)
                     raise task.fail(f"{folder} already exists and is not a directory") from None
             except OSError as error:
                 raise task.fail(f"cannot create the directory {folder}: {error.strerror}") from None
-            permissions.apply(folder, task.args, False)
-    change.note(permissions.apply(path, task.args, task.check, task.args["follow"]))
+            change.note(permissions.apply(folder, task.args, False))
+            _set_times(task, folder, change)
+        return
+    _apply_attributes(task, path, change)
     if task.args["recurse"]:
         for child in _tree(path):
-            child_change = permissions.apply(child, task.args, task.check, follow=False)
+            child_change = _Change(child, "")
+            child_change.note(permissions.apply(child, task.args, task.check, follow=False))
+            if not os.path.islink(child):
+                _set_times(task, child, child_change)
             change.changed = change.changed or child_change.changed
 
 
@@ -193,14 +209,17 @@ def _ensure_file(task: ModuleTask, path: str, before: str, change: _Change) -> N
             state=before,
         )
     _apply_attributes(task, path, change)
-    _set_times(task, path, change, default="preserve")
 
 
-def _apply_attributes(task: ModuleTask, path: str, change: _Change) -> None:
+def _apply_attributes(
+    task: ModuleTask, path: str, change: _Change, times: str = "preserve"
+) -> None:
     """Apply attributes to a link's target if it exists, or to the link with ``follow: false``."""
     follow = task.args["follow"]
     if os.path.exists(path) if follow else os.path.lexists(path):
         change.note(permissions.apply(path, task.args, task.check, follow))
+    if os.path.exists(path):
+        _set_times(task, path, change, times)
 
 
 def _touch(task: ModuleTask, path: str, before: str, change: _Change) -> None:
@@ -217,18 +236,23 @@ def _touch(task: ModuleTask, path: str, before: str, change: _Change) -> None:
         raise task.fail(
             f"{path} is a link to {os.path.realpath(path)}, which does not exist", path=path
         )
-    _set_times(task, path, change, default="now")
-    _apply_attributes(task, path, change)
+    _apply_attributes(task, path, change, times="now")
 
 
-def _set_times(task: ModuleTask, path: str, change: _Change, default: str) -> None:
-    args = task.args
+def _requested_times(task: ModuleTask, default: str) -> List[Optional[int]]:
+    """Return the access time and the modification time in the form of ``_parse_time``."""
+    return [
+        _parse_time(task, task.args[name] or default, task.args[f"{name}_format"])
+        for name in ("access_time", "modification_time")
+    ]
+
+
+def _set_times(task: ModuleTask, path: str, change: _Change, default: str = "preserve") -> None:
+    atime, mtime = _requested_times(task, default)
+    if atime is None and mtime is None:
+        return
     info = os.stat(path)
     now = time.time_ns()
-    mtime = _parse_time(
-        task, args["modification_time"] or default, args["modification_time_format"]
-    )
-    atime = _parse_time(task, args["access_time"] or default, args["access_time_format"])
     times = (
         info.st_atime_ns if atime is None else now if atime < 0 else atime,
         info.st_mtime_ns if mtime is None else now if mtime < 0 else mtime,
@@ -276,6 +300,16 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
     elif before in ("file", "hard") and not args["force"]:
         raise task.fail(f"refusing to replace the file {path} with a link: force is not set")
     if before != "link" or os.readlink(path) != src:
+        _refuse_trailing_slash(task, path, before)
+        if before in ("file", "hard") and os.path.realpath(target) == os.path.realpath(path):
+            raise task.fail(
+                f"refusing to replace the file {path} with a link to itself; src must be the "
+                "link's target, and path the link",
+                path=path,
+                src=src,
+            )
+        if before != "absent" or (args["follow"] and not missing):
+            permissions.validate(args, task.check)
         change.becomes("link")
         if before == "link":
             change.before["src"] = os.readlink(path)
@@ -307,7 +341,9 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
     is_other_file = before in ("file", "hard") and not os.path.samefile(src, path)
     if is_other_file and not args["force"]:
         raise task.fail(f"refusing to replace {path} with a hard link: force is not set")
-    if before in ("absent", "link") or is_other_file:
+    is_other_link = before == "link" and not os.path.samestat(os.lstat(src), os.lstat(path))
+    if before == "absent" or is_other_link or is_other_file:
+        _refuse_trailing_slash(task, path, before)
         change.becomes("hard")
         if task.check:
             return
@@ -315,6 +351,16 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
         with safe_path.pinned_name(src) as source:
             _link_atomically(task, path, lambda name: os.link(source, name))
     _apply_attributes(task, path, change)
+
+
+def _refuse_trailing_slash(task: ModuleTask, path: str, before: str) -> None:
+    if (
+        before not in ("absent", "directory")
+        and task.args["path"].rstrip("/") == path != task.args["path"]
+    ):
+        raise task.fail(
+            f"refusing to replace {path}: path ends with /, but it is not a directory", path=path
+        )
 
 
 def _link_atomically(task: ModuleTask, path: str, create_link: Any) -> None:

@@ -33,7 +33,14 @@ SPEC = Spec(
             aliases=("pattern",),
             keep_empty=True,
         ),
-        Param("excludes", "Names to exclude.", type="list", elements="str", aliases=("exclude",)),
+        Param(
+            "excludes",
+            "Names to exclude.",
+            type="list",
+            elements="str",
+            aliases=("exclude",),
+            keep_empty=True,
+        ),
         Param("use_regex", "Names are regular expressions, not globs.", type="bool", default=False),
         Param(
             "file_type",
@@ -91,11 +98,12 @@ _TYPES = {"file": stat.S_ISREG, "directory": stat.S_ISDIR, "link": stat.S_ISLNK}
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
+    limit = _limit(task)
     age = _quantity(task, "age", _TIME, "s")
     size = _quantity(task, "size", _SIZE, "b")
     is_included = _name_matcher(task, "patterns")
     is_excluded = _name_matcher(task, "excludes")
-    contains = _expression(task, args["contains"]) if args["contains"] else None
+    contains = _expression(task, args["contains"]) if args["contains"] is not None else None
     matches: List[Dict[str, Any]] = []
     skipped: Dict[str, str] = {}
     examined = [0]
@@ -112,26 +120,25 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             continue
         if not _meets_limit(age, now - getattr(info, "st_" + args["age_stamp"])):
             continue
-        if args["mode"] is not None and not _matches_mode(args, info):
+        if args["mode"] not in (None, "") and not _matches_mode(args, info):
             continue
         if stat.S_ISREG(info.st_mode):
             if not _meets_limit(size, info.st_size):
                 continue
             if contains and not _matches_content(path, contains, args):
                 continue
-        elif contains:
+        elif args["contains"]:
             continue
         matches.append(_entry(path, info, args))
-        if args["limit"] and len(matches) >= args["limit"]:
+        if len(matches) == limit:
             break
-    limit_reached = args["limit"] and len(matches) >= args["limit"]
     result = {
         "changed": False,
         "files": matches,
         "matched": len(matches),
         "examined": examined[0],
         "skipped_paths": skipped,
-        "msg": "Limit of matches reached" if limit_reached else "All paths examined",
+        "msg": "Limit of matches reached" if len(matches) == limit else "All paths examined",
     }
     if skipped:
         result["msg"] = "Not all paths examined, check warnings for details"
@@ -139,12 +146,19 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return result
 
 
+def _limit(task: ModuleTask) -> Optional[int]:
+    limit: Optional[int] = task.args["limit"]
+    if limit is not None and limit < 1:
+        raise task.fail(f"limit is {limit}; use 1 or more, or omit it to find all files")
+    return limit
+
+
 def _walk(args: Dict[str, Any], skipped: Dict[str, str], examined: List[int]) -> Iterator[str]:
     """Yield the paths to examine. A folder's files precede its subfolders."""
     for search_path in args["paths"]:
         root = safe_path.without_trailing_slashes(search_path)
         if not os.path.isdir(root):
-            skipped[root] = f"'{root}' is not a directory"
+            skipped[search_path] = f"'{search_path}' is not a directory"
             continue
 
         def failed(error: OSError) -> None:
@@ -155,11 +169,16 @@ def _walk(args: Dict[str, Any], skipped: Dict[str, str], examined: List[int]) ->
             directories.sort()
             for name in sorted(names) + directories:
                 # The content of a hidden directory is not itself hidden.
-                if args["hidden"] or not name.startswith("."):
-                    yield os.path.join(folder, name)
+                if (args["hidden"] or not name.startswith(".")) and (args["depth"] or 0) >= 0:
+                    yield _normalized(os.path.join(folder, name))
             depth = 1 if folder == root else len(os.path.relpath(folder, root).split("/")) + 1
             if not args["recurse"] or (args["depth"] and depth >= args["depth"]):
                 directories[:] = []
+
+
+def _normalized(path: str) -> str:
+    """Remove ``.`` and repeated slashes. ``..`` stays, because it may follow a link."""
+    return path if ".." in path.split("/") else os.path.normpath(path)
 
 
 def _quantity(task: ModuleTask, name: str, units: Dict[str, int], default: str) -> Optional[float]:
@@ -180,7 +199,7 @@ def _meets_limit(limit: Optional[float], value: float) -> bool:
 
 def _expression(task: ModuleTask, text: str) -> "Pattern[str]":
     try:
-        return re.compile(text, re.MULTILINE)
+        return re.compile(text)
     except re.error as error:
         raise task.fail(f"'{text}' is not a regular expression: {error}") from None
 
@@ -197,7 +216,7 @@ def _name_matcher(task: ModuleTask, key: str) -> Optional[Callable[[str], bool]]
 
 def _matches_mode(args: Dict[str, Any], info: os.stat_result) -> bool:
     actual_mode = stat.S_IMODE(info.st_mode)
-    requested_mode = modes.parse_mode(args["mode"], 0, stat.S_ISDIR(info.st_mode))
+    requested_mode = modes.parse_mode(args["mode"])
     return (
         actual_mode == requested_mode if args["exact_mode"] else bool(actual_mode & requested_mode)
     )
@@ -218,6 +237,9 @@ def _matches_content(path: str, pattern: "Pattern[str]", args: Dict[str, Any]) -
 
 def _entry(path: str, info: os.stat_result, args: Dict[str, Any]) -> Dict[str, Any]:
     entry = file_info.properties(path, info)
+    for name, number in (("pw_name", "uid"), ("gr_name", "gid")):
+        if entry[name] == str(entry[number]):  # the account does not exist
+            entry[name] = ""
     if args["get_checksum"] and entry["isreg"]:
         try:
             entry["checksum"] = files.digest(path, args["checksum_algorithm"])

@@ -1,0 +1,111 @@
+"""file, copy and find validate a request before they remove, replace or select anything."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.differential.folder import OWNERS, Folder, file, folder, link
+
+STATE = {
+    "f": file(b"precious"),
+    "to f": link("f"),
+    "empty": folder(),
+    "new/a": file(b"new"),
+    "new/z": file(b"new"),
+    "links/a": link("nothing"),
+    "old/a": file(b"precious"),
+    "old/z": folder(),
+}
+LINK = {"state": "link", "force": True, "src": "new"}
+
+
+@pytest.fixture
+def world(tmp_path):
+    world = Folder(tmp_path)
+    world.reset(STATE)
+    return world
+
+
+def run(call, world, module, args):
+    paths = {key: world.path(args[key]) for key in ("path", "src", "dest") if key in args}
+    return call(module, **{**args, **paths, **({"remote_src": True} if module == "copy" else {})})
+
+
+@pytest.mark.parametrize(
+    ("module", "args", "reason"),
+    [
+        ("file", {**LINK, "path": "f", "mode": "0999"}, "neither octal"),
+        ("file", {**LINK, "path": "empty", "owner": "no such name"}, "no user"),
+        ("file", {**LINK, "path": "f", "modification_time": "today"}, "format"),
+        ("file", {**LINK, "path": "f/"}, "ends with /"),
+        ("file", {**LINK, "path": "f", "src": "to f"}, "link to itself"),
+        ("file", {**LINK, "path": "f", "state": "hard", "src": "new/a", "group": "?"}, "no group"),
+        ("file", {"path": "x/y", "state": "directory", "mode": "rwx"}, "neither octal"),
+        ("file", {"path": "old/.", "state": "absent"}, "ends with ."),
+        ("file", {"path": "old/z/..", "state": "absent"}, "ends with ."),
+        ("copy", {"src": "new/a", "dest": "f", "attributes": "+1"}, "chattr"),
+        ("copy", {"src": "new/a", "dest": "x/", "owner": "no such name"}, "no user"),
+        ("copy", {"src": "new/", "dest": "old"}, "not a regular file"),
+        ("copy", {"src": "links/", "dest": "old"}, "copy of the link"),
+        ("copy", {"src": "new", "dest": "new"}, "into itself"),
+    ],
+)
+def test_a_refused_request_changes_nothing(call, world, module, args, reason):
+    before = world.snapshot()
+    result = run(call, world, module, args)
+    assert result["failed"] and reason in result["msg"]
+    assert world.snapshot() == before
+
+
+@pytest.mark.parametrize(
+    ("module", "args"),
+    [
+        ("file", {"path": "f/", "state": "absent"}),
+        ("file", {"path": "to f/", "state": "absent"}),
+        ("copy", {"src": "links/", "dest": "old", "force": False}),
+        ("copy", {"src": "f", "dest": "links/a", "force": False}),
+    ],
+)
+def test_a_file_that_the_task_does_not_ask_for_is_kept(call, world, module, args):
+    before = world.snapshot()
+    assert run(call, world, module, args)["changed"] is False
+    assert world.snapshot() == before
+
+
+def test_the_root_directory_is_never_removed(call):
+    """Check mode keeps a regression from harming this machine."""
+    assert "root directory" in call("file", path="//", state="absent", check=True)["msg"]
+
+
+@pytest.mark.skipif(len(OWNERS) == 1, reason="only root can give files away")
+@pytest.mark.parametrize(
+    ("module", "args"),
+    [
+        ("file", {"path": "program", "mode": "g+w"}),
+        ("copy", {"src": "f", "dest": "program"}),
+        ("copy", {"src": "f", "dest": "program", "mode": "g+w"}),
+    ],
+)
+def test_a_users_program_does_not_become_setuid_root(call, world, module, args):
+    world.reset({**STATE, "program": file(b"", 0o4755, owner=OWNERS[1])})
+    result = run(call, world, module, {**args, "owner": "root"})
+    assert result["uid"] == 0 and result["mode"] in ("0755", "0775")
+
+
+@pytest.mark.parametrize(
+    "args",
+    [
+        {"excludes": "", "use_regex": True},
+        {"contains": "^two", "read_whole_file": True},
+        {"depth": -1},
+    ],
+)
+def test_find_selects_no_more_than_the_task_says(call, world, args):
+    world.reset({"f": file(b"one\ntwo\n")})
+    assert call("find", paths=os.fspath(world.root), **args)["matched"] == 0
+
+
+def test_a_limit_of_zero_is_not_unlimited(call, world):
+    assert "use 1 or more" in call("find", paths=os.fspath(world.root), limit=0)["msg"]
