@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import time
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any, Dict, List
 
-from provision.agent import accounts, files, safe_path, selinux
+from provision.agent import accounts, safe_path, selinux
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -75,7 +75,8 @@ SPEC = Spec(
         ),
         Param(
             "force",
-            "With state=absent, remove users that are logged in.",
+            "With state=absent, remove users that are logged in. With generate_ssh_key, replace "
+            "the key in every run.",
             type="bool",
             default=False,
         ),
@@ -113,6 +114,8 @@ SPEC = Spec(
     source="https://docs.ansible.com/ansible/latest/collections/ansible/builtin/user_module.html",
 )
 
+_YEAR_10000 = 253402300800
+
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     args = task.args
@@ -124,9 +127,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             result.update(changed=True, remove=args["remove"], force=args["force"])
             options = ["-r"] if args["remove"] else []
             options += ["-f"] if args["force"] else []
-            success_codes = (0, 12) if args["remove"] else (0,)
-            result.update(_run(task, ["userdel", *options, name], success_codes))
+            result.update(_run(task, ["userdel", *options, name]))
         return result
+    _check_values(task, created=account is None)
     _check_groups(task)
     options = _differences(task, account)
     if account is None:
@@ -137,24 +140,26 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         result.update(_run(task, ["usermod", *options, name]))
     if _set_password(task, created=account is None):
         result["changed"] = True
-    if _set_aging(task, created=account is None):
+    if _set_aging(task):
         result["changed"] = True
     if account is not None and args["create_home"] and _make_home(task):
         result["changed"] = True
     if args["generate_ssh_key"]:
-        ensure_ssh_key(task, result)
+        from provision.agent import user_keys  # few calls need it
+
+        user_keys.ensure(task, result)
     return _add_account_details(task, result)
 
 
-def _run(
-    task: ModuleTask, command: List[str], success_codes: Tuple[int, ...] = (0,)
-) -> Dict[str, Any]:
+def _run(task: ModuleTask, command: List[str]) -> Dict[str, Any]:
     """Run a program, and return its output as a part of the result."""
     if task.check:
         return {}
     completed = task.run(command)
-    if completed.rc not in success_codes:
+    if completed.rc != 0:
         reason = (completed.stderr or completed.stdout).strip()
+        if command[0] == "userdel" and accounts.find(task.args["name"]) is None:
+            reason += "; the account is removed, but some of its files remain"
         raise task.fail(
             f"{command[0]} {task.args['name']} failed: {reason}",
             rc=completed.rc,
@@ -163,6 +168,22 @@ def _run(
     output = {"stdout": completed.stdout, "stderr": completed.stderr}
     output = {key: text for key, text in output.items() if text}
     return dict(output, **{f"{key}_lines": text.splitlines() for key, text in output.items()})
+
+
+def _check_values(task: ModuleTask, created: bool) -> None:
+    """Refuse values that would fail only after the account has changed."""
+    args = task.args
+    password = args["password"] if created or args["update_password"] == "always" else None
+    # chpasswd would read a second line as the password of another user.
+    if any(character in (password or "") for character in ":\n"):
+        raise task.fail(
+            f"the password of {args['name']} is not a hash, because it contains a colon or a "
+            "line break; use the filter password_hash, or trim"
+        )
+    if (args["umask"] or "").strip("01234567"):
+        raise task.fail(f"umask '{args['umask']}' is not an octal number, such as '027'")
+    if args["expires"] is not None and not args["expires"] < _YEAR_10000:
+        raise task.fail("expires is after the year 9999: give it in seconds, or -1 for never")
 
 
 def _check_groups(task: ModuleTask) -> None:
@@ -178,7 +199,8 @@ def _check_groups(task: ModuleTask) -> None:
 
 
 def _groups(args: Dict[str, Any]) -> List[str]:
-    return [group for group in args["groups"] or [] if group]
+    names = (name.strip() for item in args["groups"] or [] for name in item.split(","))
+    return [name for name in names if name]
 
 
 def _creation_options(task: ModuleTask) -> List[str]:
@@ -221,8 +243,23 @@ def _differences(task: ModuleTask, account: Any) -> List[str]:
         if args[key] is not None and (account is None or getattr(account, field) != args[key]):
             options += [option, args[key]]
             if key == "home" and account is not None and args["move_home"]:
-                options.append("-m")
+                options += _move_options(task, account.pw_dir, args["home"])
     return options
+
+
+def _move_options(task: ModuleTask, old: str, new: str) -> List[str]:
+    """Check the new home first, because usermod changes the account even if it cannot move."""
+    if not os.path.exists(new):
+        return ["-m"]
+    if not os.path.exists(old) or os.path.samefile(old, new):
+        return []
+    if task.check:
+        return []  # An earlier task could have made room.
+    raise task.fail(
+        f"cannot move the home directory {old} to {new}, which exists; choose another path, or "
+        "omit move_home to use it as it is",
+        name=task.args["name"],
+    )
 
 
 def _group_options(args: Dict[str, Any], account: Any) -> List[str]:
@@ -231,49 +268,40 @@ def _group_options(args: Dict[str, Any], account: Any) -> List[str]:
     if account is None:
         return ["-G", ",".join(sorted(requested))] if requested else []
     current_groups = accounts.supplementary(args["name"], args["local"])
-    # The user's main group counts as one of the groups.
-    main_groups = {
-        group for group, entry in entries.items() if entry and entry.gr_gid == account.pw_gid
-    }
     if args["append"]:
-        missing_groups = requested - current_groups - main_groups
+        missing_groups = requested - current_groups
         return ["-a", "-G", ",".join(sorted(missing_groups))] if missing_groups else []
-    return (
-        ["-G", ",".join(sorted(requested))]
-        if requested - main_groups != current_groups - main_groups
-        else []
-    )
+    return ["-G", ",".join(sorted(requested))] if requested != current_groups else []
 
 
 def _set_password(task: ModuleTask, created: bool) -> bool:
     args = task.args
     shadow = accounts.shadow(args["name"])
     current_hash = shadow.password if shadow else ""
-    changed = False
-    requested_hash = args["password"]
-    if requested_hash is not None and (created or args["update_password"] == "always"):
-        unlocked_hash = current_hash.lstrip("!")
-        if requested_hash.lstrip("!") != unlocked_hash or (
-            created and requested_hash != current_hash
-        ):
-            changed = True
-            if not task.check:
-                # Use stdin, because every user can read command lines.
-                completed = task.run(["chpasswd", "-e"], stdin=f"{args['name']}:{requested_hash}\n")
-                if completed.rc != 0:
-                    raise task.fail(f"chpasswd failed: {completed.stderr.strip()}", rc=completed.rc)
-                shadow = accounts.shadow(args["name"])
-                current_hash = shadow.password if shadow else ""
-    if args["password_lock"] is not None and args["password_lock"] != current_hash.startswith("!"):
-        if current_hash.startswith("!") and not current_hash.lstrip("!"):
-            # There is no password to unlock, and usermod refuses to do so.
-            return changed
-        changed = True
-        _run(task, ["usermod", "-L" if args["password_lock"] else "-U", args["name"]])
-    return changed
+    requested_hash, lock = args["password"], args["password_lock"]
+    outdated = (
+        requested_hash is not None
+        and args["update_password"] == "always"
+        and requested_hash.lstrip("!") != current_hash.lstrip("!")
+    )
+    if outdated or (created and requested_hash is not None):
+        if not task.check:
+            # Use stdin, because every user can read command lines.
+            line = f"{args['name']}:{'!' if lock else ''}{requested_hash}\n"
+            completed = task.run(["chpasswd", "-e"], stdin=line)
+            if completed.rc != 0:
+                raise task.fail(f"chpasswd failed: {completed.stderr.strip()}", rc=completed.rc)
+        return True
+    if lock is None or lock == current_hash.startswith("!"):
+        return False
+    if current_hash and not current_hash.lstrip("!"):
+        # Unlocking would allow a login without a password.
+        return False
+    _run(task, ["usermod", "-L" if lock else "-U", args["name"]])
+    return True
 
 
-def _set_aging(task: ModuleTask, created: bool) -> bool:
+def _set_aging(task: ModuleTask) -> bool:
     args = task.args
     shadow = accounts.shadow(args["name"])
     options: List[str] = []
@@ -283,7 +311,7 @@ def _set_aging(task: ModuleTask, created: bool) -> bool:
         ("password_expire_warn", "-W", shadow.warning if shadow else ""),
         ("password_expire_account_disable", "-I", shadow.inactive if shadow else ""),
     ):
-        if args[key] is not None and str(args[key]) != current_value:
+        if args[key] is not None and str(args[key]) != (current_value or "-1"):
             options += [option, str(args[key])]
     if args["expires"] is not None:
         never = args["expires"] < 0
@@ -343,75 +371,7 @@ def _add_account_details(task: ModuleTask, result: Dict[str, Any]) -> Dict[str, 
         result["password"] = "NOT_LOGGING_PASSWORD"
         if args["password"][:1] not in ("$", "!", "*", "") and len(args["password"]) != 13:
             message = "password does not look like a hash: use the password_hash filter"
-            result["warnings"] = [f"{message}, or nobody will be able to log in with it"]
+            result.setdefault("warnings", []).append(
+                f"{message}, or nobody will be able to log in with it"
+            )
     return result
-
-
-def ensure_ssh_key(task: ModuleTask, result: Dict[str, Any]) -> None:
-    """Create the key pair that the ``user`` module's arguments describe, if it is missing.
-
-    Parameters:
-        result: receives ``ssh_key_file``, ``ssh_public_key`` and ``ssh_fingerprint``.
-    """
-    args = task.args
-    account = accounts.find(args["name"])
-    if account is None:
-        return
-    path = os.path.join(account.pw_dir, args["ssh_key_file"] or f".ssh/id_{args['ssh_key_type']}")
-    result["ssh_key_file"] = path
-    if not os.path.exists(path):
-        result["changed"] = True
-        if task.check:
-            return
-        _make_key(task, path, (account.pw_uid, account.pw_gid))
-    public_key: Optional[str] = None
-    if os.path.exists(path + ".pub"):
-        public_key = files.read_bytes(path + ".pub").decode().strip()
-        completed = task.run(["ssh-keygen", "-lf", "-"], stdin=public_key + "\n")
-        result["ssh_fingerprint"] = completed.stdout.strip()
-    result["ssh_public_key"] = public_key
-
-
-def _make_key(task: ModuleTask, path: str, owner: Tuple[int, int]) -> None:
-    import tempfile
-
-    args = task.args
-    folder = os.path.dirname(path)
-    if not os.path.isdir(folder):
-        with safe_path.pinned_name(folder) as name:
-            os.mkdir(name, 0o700)
-        with safe_path.pinned(folder) as pinned:
-            os.chown(pinned, *owner)
-    # ssh-keygen follows links, so it must not write to the user's directory.
-    with tempfile.TemporaryDirectory(prefix="provision-key-") as private_folder:
-        key = os.path.join(private_folder, "key")
-        comment = args["ssh_key_comment"] or f"ansible-generated on {os.uname().nodename}"
-        command = ["ssh-keygen", "-q", "-t", args["ssh_key_type"], "-C", comment, "-f", key]
-        if args["ssh_key_bits"]:
-            command += ["-b", str(args["ssh_key_bits"])]
-        _generate_key(task, command, args["ssh_key_passphrase"])
-        files.replace(path + ".pub", key + ".pub", mode=0o644, owner=owner)
-        files.replace(path, key, mode=0o600, owner=owner)
-
-
-def _generate_key(task: ModuleTask, command: List[str], passphrase: Optional[str]) -> None:
-    if not passphrase:
-        task.run([*command, "-N", ""], must_succeed=True)
-        return
-    import tempfile
-
-    # ssh-keygen gets the passphrase from a helper program, so that no command line contains it.
-    handle, helper = tempfile.mkstemp(prefix="provision-askpass-")
-    try:
-        os.write(handle, b'#!/bin/sh\nprintf "%s\\n" "$PROVISION_PASSPHRASE"\n')
-        os.fchmod(handle, 0o700)
-        os.close(handle)
-        env = {
-            "SSH_ASKPASS": helper,
-            "SSH_ASKPASS_REQUIRE": "force",
-            "DISPLAY": ":0",
-            "PROVISION_PASSPHRASE": passphrase,
-        }
-        task.run(command, env=env, must_succeed=True)
-    finally:
-        os.unlink(helper)
