@@ -7,7 +7,7 @@ import binascii
 import os
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from provision.agent import accounts, files, http, http_request, safe_path
+from provision.agent import accounts, editing, files, http, http_request, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -17,13 +17,23 @@ SPEC = Spec(
     summary="Manage the public keys that may log in as a user.",
     params=(
         Param("user", "The user.", required=True),
-        Param("key", "The keys, one per line, or a URL with the keys.", required=True),
+        Param("key", "The keys, one per line, or an http, https or file URL.", required=True),
         Param("state", "Whether to allow them.", default="present", choices=("absent", "present")),
-        Param("exclusive", "Remove all other keys.", type="bool", default=False),
+        Param(
+            "exclusive",
+            "Remove all other keys, unless no valid key would remain.",
+            type="bool",
+            default=False,
+        ),
         Param("key_options", 'Options in front of the key, such as from="10.0.0.1".'),
         Param("comment", "A comment that replaces the key's own."),
         Param("path", "The file. Default: the user's ~/.ssh/authorized_keys.", type="path"),
-        Param("manage_dir", "Create the directory and set its mode.", type="bool", default=True),
+        Param(
+            "manage_dir",
+            "When writing a key, give its directory to the user with mode 0700.",
+            type="bool",
+            default=True,
+        ),
         Param("follow", "Follow a link at path.", type="bool", default=False),
         Param("validate_certs", "Check the certificate of a URL.", type="bool", default=True),
     ),
@@ -49,12 +59,20 @@ class Key(NamedTuple):
 
     @property
     def readable(self) -> bool:
-        """Return whether sshd can read the key. "ssh-rsa ABC" is a placeholder, not base64."""
+        """Return whether the key is whole and of its type, unlike the placeholder "ssh-rsa ABC"."""
         try:
-            base64.b64decode(self.data, validate=True)
+            rest = base64.b64decode(self.data, validate=True)
         except (binascii.Error, ValueError):
             return False
-        return True
+        # Each field begins with its length (RFC 4251), and the first one is the type.
+        fields = []
+        while rest:
+            end = 4 + int.from_bytes(rest[:4], "big")
+            if end > len(rest):
+                return False
+            fields.append(rest[4:end])
+            rest = rest[end:]
+        return len(fields) > 1 and fields[0] == editing.to_bytes(self.kind)
 
 
 def parse(line: str) -> Optional[Key]:
@@ -101,27 +119,40 @@ def run(task: ModuleTask) -> Dict[str, Any]:
             # An earlier task would have created the user.
             return dict(result, changed=True)
         raise task.fail(f"there is no user '{args['user']}'")
-    if args["follow"]:
-        path = safe_path.resolve(path)
-    before = files.read_bytes(path).decode("utf-8", "surrogateescape") if _is_file(path) else ""
+    target = safe_path.resolve(path) if args["follow"] else path
+    old = files.read_bytes(target) if os.path.isfile(target) else b""
+    before = _lines(editing.to_text(old))
     after = _edit(before, requested, present, args["exclusive"])
+    if present and args["exclusive"] and _allows_login(before) and not _allows_login(after):
+        raise task.fail(
+            f"exclusive would remove every valid key from {path} and lock {args['user']} out, "
+            "because key is empty or invalid; check its value. To revoke a key, use state=absent"
+        )
     result.update(keyfile=path, changed=after != before)
-    old, new = (text.encode("utf-8", "surrogateescape") for text in (before, after))
-    if task.diff and result["changed"]:
-        result["diff"] = files.content_diff(path, old, new)
+    if not result["changed"]:
+        return result
+    new = editing.to_bytes("".join(line + "\n" for line in after))
+    if task.diff:
+        result["diff"] = files.content_diff(target, old, new)
     if task.check or account is None:
         return result
-    if args["manage_dir"] and present:
-        result["changed"] |= _manage_directory(task, os.path.dirname(path), account)
-    if after != before:
-        mode = None if _is_file(path) else 0o600
-        owner = (-1, -1) if _is_file(path) else (account.pw_uid, account.pw_gid)
-        files.replace(path, new, mode=mode, owner=owner)
+    if present:
+        _prepare_directory(task, os.path.dirname(path) or ".", account)
+    # A file in a central directory may belong to root so that the user cannot edit it.
+    central = args["path"] and not args["manage_dir"]
+    if not present or (central and os.path.isfile(target)):
+        files.replace(target, new)
+    else:
+        files.replace(target, new, mode=0o600, owner=(account.pw_uid, account.pw_gid))
     return result
 
 
-def _is_file(path: str) -> bool:
-    return os.path.isfile(path)
+def _lines(text: str) -> List[str]:
+    return [line.rstrip("\r\n") for line in editing.lines_of(text)]
+
+
+def _allows_login(lines: List[str]) -> bool:
+    return any(key and key.readable for key in map(parse, lines))
 
 
 def _requested_keys(task: ModuleTask) -> List[Key]:
@@ -142,54 +173,52 @@ def _requested_keys(task: ModuleTask) -> List[Key]:
                 f"{response.reason}"
             )
         text = body.decode("utf-8", "replace")
+    elif text.startswith("file://"):
+        text = editing.to_text(files.read_bytes(text[len("file://") :]))
     keys: List[Key] = []
-    for line in text.splitlines():
+    for line in _lines(text):
         if not line.strip() or line.strip().startswith("#"):
             continue
         key = parse(line)
         if key is None:
             raise task.fail(f"this is not a public key: {line.strip()[:60]}")
         if args["key_options"] is not None:
-            key = key._replace(options=args["key_options"])
+            key = key._replace(options=args["key_options"].strip())
         if args["comment"] is not None:
-            key = key._replace(comment=args["comment"])
+            key = key._replace(comment=args["comment"].strip())
+        if args["state"] == "present" and ("\n" in key.line or parse(key.line) != key):
+            raise task.fail(
+                "sshd could not read the key with these key_options and this comment: remove line "
+                "breaks, close all quotes, and separate options by commas without spaces"
+            )
         keys.append(key)
     return keys
 
 
-def _edit(text: str, requested: List[Key], present: bool, exclusive: bool) -> str:
-    missing = {(key.kind, key.data): key for key in requested}
+def _edit(before: List[str], requested: List[Key], present: bool, exclusive: bool) -> List[str]:
+    wanted = {(key.kind, key.data): key for key in requested}
+    missing = dict(wanted)
     lines = []
-    for line in text.splitlines():
+    for line in before:
         key = parse(line)
-        identity = (key.kind, key.data) if key else None
-        if identity is None or identity not in {(k.kind, k.data) for k in requested}:
-            if not (exclusive and present and identity):
+        if key is None or (key.kind, key.data) not in wanted:
+            # sshd may accept a line that `parse` does not, so only comments are exempt.
+            if not (exclusive and present) or line.strip()[:1] in ("", "#"):
                 lines.append(line)
-        elif present and identity in missing:
-            new = missing.pop(identity)
-            # Different whitespace between words is not a change. As in Ansible, lines end with a
-            # newline.
-            lines.append(line if new == key else new.line)
-    if present:
-        lines += [key.line for key in missing.values()]
-    return "".join(line + "\n" for line in lines)
+        elif present:
+            new = wanted[key.kind, key.data]
+            if missing.pop((key.kind, key.data), None) or new == key:
+                # Different whitespace between words is not a change.
+                lines.append(line if new == key else new.line)
+    return lines + [key.line for key in missing.values() if present]
 
 
-def _manage_directory(task: ModuleTask, folder: str, account: Any) -> bool:
-    changed = False
+def _prepare_directory(task: ModuleTask, folder: str, account: Any) -> None:
     try:
-        if not os.path.isdir(folder):
-            safe_path.make_directories(folder, 0o700)
-            changed = True
-        with safe_path.pinned(folder) as pinned:
-            info = os.stat(pinned)
-            if (info.st_uid, info.st_gid) != (account.pw_uid, account.pw_gid):
+        safe_path.make_directories(folder, 0o700 if task.args["manage_dir"] else 0o777)
+        if task.args["manage_dir"]:
+            with safe_path.pinned(folder) as pinned:
                 os.chown(pinned, account.pw_uid, account.pw_gid)
-                changed = True
-            if info.st_mode & 0o777 != 0o700:
                 os.chmod(pinned, 0o700)
-                changed = True
     except OSError as error:
         raise task.fail(f"cannot manage {folder}: {error.strerror}") from None
-    return changed
