@@ -61,7 +61,8 @@ def run(
         _running.add(child.pid)
     try:
         name = command if isinstance(command, str) else " ".join(command)
-        stdout, stderr = _communicate(child, b"" if stdin is None else stdin.encode(), emit, name)
+        data = (stdin or "").encode("utf-8", "surrogateescape")
+        stdout, stderr = _communicate(child, data, emit, name)
         child.wait()
     except BaseException:
         kill_tree(child.pid)

@@ -8,7 +8,7 @@ import shutil
 import tempfile
 from typing import Any, Dict, List, Optional
 
-from provision.agent import files, safe_path
+from provision.agent import editing, files, safe_path
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -51,7 +51,7 @@ SPEC = Spec(
 
 _TIME_FIELDS = ("minute", "hour", "day", "month", "weekday")
 _NAME_PREFIX = "#Ansible: "
-_VARIABLE = re.compile(r"^\s*([A-Za-z_]\w*)\s*=")
+_VARIABLE = re.compile(r"^\s*([^\s#=][^\s=]*)\s*=")
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
@@ -59,38 +59,68 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     path = args["cron_file"]
     if path and not path.startswith("/"):
         path = os.path.join("/etc/cron.d", path)
-    if path and not args["user"] and args["state"] == "present" and not args["env"]:
-        raise task.fail("a cron_file needs user: the user that runs the job")
-    if args["special_time"] and any(args[part] != "*" for part in _TIME_FIELDS):
-        raise task.fail(f"special_time cannot be combined with {', '.join(_TIME_FIELDS)}")
     args["job"] = args["job"] and args["job"].strip("\r\n")  # `job: >` ends with a newline
-    if "\n" in (args["job"] or "") or "\n" in args["name"]:
-        raise task.fail("a cron job and its name must not contain newlines")
+    _validate(task)
     before = _read(task, path)
-    lines = before.splitlines()
-    lines = _edit_variable(task, lines) if args["env"] else _edit_job(args, lines, bool(path))
+    old_lines = [line.rstrip("\r\n") for line in editing.lines_of(before)]
+    lines = _edit_variable(task, old_lines) if args["env"] else _edit_job(args, old_lines)
+    if args["env"] and path and _is_system_table(path) and not set(old_lines) <= set(lines):
+        raise task.fail(
+            f"the system's own jobs depend on {args['name']} in {path}; set it in a cron_file of "
+            "your own instead"
+        )
+    # cron ignores a table whose last line has no line end.
+    changed = lines != old_lines or (bool(before) and not before.endswith(("\n", "\r")))
+    while lines and not lines[-1]:
+        lines.pop()
     after = "".join(line + "\n" for line in lines)
     result: Dict[str, Any] = {
-        "changed": after != before,
+        "changed": changed,
         "jobs": [line[len(_NAME_PREFIX) :] for line in lines if line.startswith(_NAME_PREFIX)],
-        "envs": [match.group(1) for match in map(_VARIABLE.match, lines) if match],
+        "envs": [name for name in map(_variable_name, lines) if name],
     }
     if args["cron_file"]:
         result["cron_file"] = args["cron_file"]
     if task.diff and result["changed"]:
-        result["diff"] = files.content_diff(path or "crontab", before.encode(), after.encode())
+        result["diff"] = files.content_diff(
+            path or "crontab", *map(editing.to_bytes, (before, after))
+        )
     if result["changed"] and not task.check:
         if args["backup"]:
             result["backup_file"] = _backup(before)
-        _write(task, path, before, after)
+        _write(task, path, after)
     return result
+
+
+def _validate(task: ModuleTask) -> None:
+    args = task.args
+    if args["cron_file"] and not args["user"] and args["state"] == "present" and not args["env"]:
+        raise task.fail("a cron_file needs user: the user that runs the job")
+    if args["special_time"] and any(args[part] != "*" for part in _TIME_FIELDS):
+        raise task.fail(f"special_time cannot be combined with {', '.join(_TIME_FIELDS)}")
+    for name in ("name", "job", "user", *_TIME_FIELDS):
+        if "\n" in (args[name] or ""):
+            raise task.fail(f"{name} must not contain newlines, because cron reads line by line")
+    if (args["insertafter"] or args["insertbefore"]) and not args["env"]:
+        raise task.fail("insertafter and insertbefore only place variables: add env=true")
+    if args["env"] and _variable_name(args["name"] + "=") != args["name"]:
+        raise task.fail(f"'{args['name']}' is not a variable's name: remove spaces, # and =")
+
+
+def _is_system_table(path: str) -> bool:
+    return os.path.realpath(path) == os.path.realpath("/etc/crontab")
+
+
+def _variable_name(line: str) -> Optional[str]:
+    match = _VARIABLE.match(line)
+    return match.group(1) if match else None
 
 
 def _backup(text: str) -> str:
     """Write a backup to the temporary folder, because cron would read a copy in /etc/cron.d."""
     handle, path = tempfile.mkstemp(prefix="crontab")
-    with os.fdopen(handle, "w") as file:
-        file.write(text)
+    with os.fdopen(handle, "wb") as file:
+        file.write(editing.to_bytes(text))
     return path
 
 
@@ -100,7 +130,7 @@ def _crontab(args: Dict[str, Any], *words: str) -> List[str]:
 
 def _read(task: ModuleTask, path: Optional[str]) -> str:
     if path:
-        return files.read_bytes(path).decode() if os.path.exists(path) else ""
+        return editing.to_text(files.read_bytes(path)) if os.path.exists(path) else ""
     if shutil.which("crontab") is None:
         raise task.fail("this host has no crontab command: install the package cron")
     completed = task.run(_crontab(task.args, "-l"))
@@ -109,7 +139,7 @@ def _read(task: ModuleTask, path: Optional[str]) -> str:
     return completed.stdout if completed.rc == 0 else ""
 
 
-def _write(task: ModuleTask, path: Optional[str], before: str, after: str) -> None:
+def _write(task: ModuleTask, path: Optional[str], after: str) -> None:
     if not path:
         completed = task.run(_crontab(task.args, "-"), stdin=after)
         if completed.rc != 0:
@@ -117,61 +147,57 @@ def _write(task: ModuleTask, path: Optional[str], before: str, after: str) -> No
                 f"crontab refused the new table: {completed.stderr.strip()}", rc=completed.rc
             )
         return
-    if after.strip() or not os.path.exists(path):
-        files.existing_parent(task, path)
-        files.replace(path, after.encode(), mode=None if before else 0o644)
+    if after.strip() or task.args["env"]:
+        target = safe_path.resolve(path)
+        files.existing_parent(task, target)
+        mode = None if os.path.exists(target) else 0o644
+        files.replace(target, editing.to_bytes(after), mode=mode)
     else:
         safe_path.remove(path)
 
 
-def _edit_job(args: Dict[str, Any], lines: List[str], with_user: bool) -> List[str]:
+def _edit_job(args: Dict[str, Any], lines: List[str]) -> List[str]:
     mark = _NAME_PREFIX + args["name"]
-    job = _job_line(args, with_user) if args["state"] == "present" else None
-    new_lines: List[str] = []
-    placed = False
-    index = 0
-    while index < len(lines):
-        if lines[index] != mark:
-            new_lines.append(lines[index])
-            index += 1
-            continue
-        index += 2
-        if job is not None and not placed:
-            new_lines += [mark, job]
-            placed = True
-    if job is not None and not placed:
-        new_lines += [mark, job]
+    entry = [mark, _job_line(args)] if args["state"] == "present" else []
+    starts = [index for index, line in enumerate(lines) if line == mark]
+    if not starts:
+        for index, line in enumerate(lines):
+            # Give the name to an equal job that has none, so that the job does not run twice.
+            if line in entry and not (index and lines[index - 1].startswith(_NAME_PREFIX)):
+                return [*lines[:index], mark, *lines[index:]]
+        return lines + entry
+    new_lines = list(lines)
+    if lines[starts[0] : starts[0] + 2] != entry:
+        for start in reversed(starts):
+            # If someone has deleted the job, the next line may be the name of another job.
+            has_job = start + 1 < len(lines) and not lines[start + 1].startswith(_NAME_PREFIX)
+            new_lines[start : start + (2 if has_job else 1)] = entry
     return new_lines
 
 
-def _job_line(args: Dict[str, Any], with_user: bool) -> str:
+def _job_line(args: Dict[str, Any]) -> str:
     if args["special_time"]:
         when = "@" + args["special_time"]
     else:
         when = " ".join(args[key] for key in _TIME_FIELDS)
-    user = f"{args['user']} " if with_user else ""
+    user = f"{args['user']} " if args["cron_file"] else ""
     return f"{'#' if args['disabled'] else ''}{when} {user}{args['job']}"
 
 
 def _edit_variable(task: ModuleTask, lines: List[str]) -> List[str]:
     args = task.args
-    variable = f'{args["name"]}="{args["job"]}"' if args["state"] == "present" else None
-    new_lines: List[str] = []
-    placed = False
-    for line in lines:
-        match = _VARIABLE.match(line)
-        if not match or match.group(1) != args["name"]:
-            new_lines.append(line)
-        elif variable is not None and not placed:
-            new_lines.append(variable)
-            placed = True
-    if variable is not None and not placed:
-        neighbor = args["insertbefore"] or args["insertafter"]
-        names = [match.group(1) if match else None for match in map(_VARIABLE.match, new_lines)]
-        if neighbor and neighbor not in names:
-            raise task.fail(f"there is no variable '{neighbor}' to insert {args['name']} next to")
-        index = 0
-        if neighbor:
-            index = names.index(neighbor) + (1 if args["insertafter"] else 0)
-        new_lines.insert(index, variable)
-    return new_lines
+    name = args["name"]
+    names = [_variable_name(line) for line in lines]
+    if args["state"] == "absent":
+        return [line for line in lines if _variable_name(line) != name]
+    variable = f'{name}="{args["job"]}"'
+    if name in names:
+        # A table may set a variable again for the jobs further down.
+        if lines[names.index(name)] == variable:
+            return list(lines)
+        return [variable if _variable_name(line) == name else line for line in lines]
+    neighbor = args["insertbefore"] or args["insertafter"]
+    if neighbor and neighbor not in names:
+        raise task.fail(f"there is no variable '{neighbor}' to insert {name} next to")
+    index = names.index(neighbor) + (1 if args["insertafter"] else 0) if neighbor else 0
+    return [*lines[:index], variable, *lines[index:]]
