@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import fnmatch
 import os
-from typing import List
+import re
+from typing import List, Tuple
 
 from provision.agent import aptget, dpkg
 from provision.agent.task import ModuleTask
@@ -20,6 +21,11 @@ def requests(task: ModuleTask) -> List[dpkg.Request]:
     apt_names: List[str] = []
     for text in task.args["name"]:
         request = dpkg.parse_request(text)
+        if request.for_apt.endswith("-") and task.args["state"] != "absent":
+            raise task.fail(
+                f"'{text}' ends with a hyphen, which would make apt remove the package; complete "
+                "the name, or use state=absent"
+            )
         if not any(c in request.name for c in "*?["):
             requested.append(request)
             continue
@@ -117,14 +123,15 @@ def removal(task: ModuleTask, unwanted: List[dpkg.Request]) -> List[List[str]]:
     return [["remove", *options, *removable]]
 
 
-def deb(task: ModuleTask, folder: str) -> List[List[str]]:
+def deb(task: ModuleTask, folder: str, options: Tuple[str, ...]) -> List[List[str]]:
     """Plan the installation of a .deb file, and download it first if it is a URL.
 
     Parameters:
         folder: where to store a download. It must exist until apt-get has finished.
+        options: apt-get's options for this task.
 
     Raises:
-        ModuleFailed: the file cannot be downloaded, or is not a package.
+        ModuleFailed: the file cannot be downloaded, is not a package, or conflicts with one.
     """
     path = task.args["deb"]
     if "://" in path:
@@ -146,4 +153,28 @@ def deb(task: ModuleTask, folder: str) -> List[List[str]]:
         order = dpkg.compare(fields["Version"], package.version)
         if order == 0 or (order < 0 and not task.args["allow_downgrade"]):
             return []
-    return [["install", os.path.abspath(path)]]
+    words = ["install", os.path.abspath(path)]
+    if not task.args["force"]:
+        _check_conflicts(task, words, options, fields.get("Replaces", ""))
+    return [words]
+
+
+def _check_conflicts(
+    task: ModuleTask, words: List[str], options: Tuple[str, ...], replaces: str
+) -> None:
+    """Refuse a .deb file for which apt would remove packages that the file does not replace."""
+    completed = aptget.run(task, words, task.args["lock_timeout"], (*options, "--simulate"))
+    replaced = set(re.findall(r"(?:^|,)\s*([^\s,(:]+)", replaces))
+    packages = dpkg.packages()
+    for virtual_name in list(replaced):
+        replaced.update(package.name for package in packages.providers.get(virtual_name, ()))
+    lost = [
+        step.name
+        for step in aptget.parse_simulation(completed.stdout)
+        if step.action != "Inst" and step.name.partition(":")[0] not in replaced
+    ]
+    if lost:
+        raise task.fail(
+            f"{os.path.basename(words[1])} conflicts with the installed packages "
+            f"{', '.join(lost)}; if you no longer need them, remove them in an earlier task"
+        )

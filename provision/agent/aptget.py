@@ -258,9 +258,9 @@ def known_names(task: ModuleTask) -> List[str]:
 
 
 def deb_fields(task: ModuleTask, path: str) -> Dict[str, str]:
-    """Return Package, Version and Architecture of a .deb file. Raises ModuleFailed."""
-    completed = task.run(["dpkg-deb", "-f", path, "Package", "Version", "Architecture"])
-    rows = (line.partition(":") for line in completed.stdout.splitlines())
+    """Return Package, Version, Architecture and Replaces of a .deb file. Raises ModuleFailed."""
+    completed = task.run(["dpkg-deb", "-f", path, "Package", "Version", "Architecture", "Replaces"])
+    rows = (line.partition(":") for line in completed.stdout.replace("\n ", " ").splitlines())
     fields = {key: value.strip() for key, _, value in rows}
     if completed.rc != 0 or "Package" not in fields:
         raise task.fail(f"{path} is not a Debian package: {completed.stderr.strip()}")

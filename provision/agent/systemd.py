@@ -117,6 +117,13 @@ def converge(
         ModuleFailed: there is no such unit, or systemctl failed. If a unit does not start, the
             message contains its last log lines.
     """
+    disrupts = state in ("stopped", "restarted") or enabled is False or masked
+    if disrupts and any(character in name for character in "*?["):
+        raise task.fail(
+            f"'{name}' is a pattern, which could stop units that you did not mean; "
+            "loop over the units' names instead",
+            name=name,
+        )
     manager = Systemd(task, scope)
     unit = full_name(name)
     status = manager.show(unit)

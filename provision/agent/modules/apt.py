@@ -217,7 +217,7 @@ def _steps(task: ModuleTask, upgrade: str, folder: str) -> List[List[str]]:
     if args["state"] == "fixed":
         steps.append(["install", "--fix-broken"])
     if args["deb"]:
-        steps += apt_plan.deb(task, folder)
+        steps += apt_plan.deb(task, folder, _options(task))
     if args["name"]:
         requests = apt_plan.requests(task)
         if args["state"] == "absent":

@@ -76,15 +76,13 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         "sources_added": [],
         "sources_removed": [],
     }
-    before = {path: files.read_bytes(path).decode() for path in _paths()}
+    before = {path: editing.to_text(files.read_bytes(path)) for path in _paths(task, source)}
     after = _edit(task, before, source)
     changed = sorted(path for path in after if after[path] != before.get(path, ""))
     result["changed"] = bool(changed)
     if task.diff and changed:
         texts = ["".join(side.get(path, "") for path in changed) for side in (before, after)]
-        result["diff"] = files.content_diff(
-            ", ".join(changed), texts[0].encode(), texts[1].encode()
-        )
+        result["diff"] = files.content_diff(", ".join(changed), *map(editing.to_bytes, texts))
     result["sources_added"] = [path for path in changed if path not in before]
     result["sources_removed"] = [
         path for path in changed if path != _SOURCES_FILE and not after[path].strip()
@@ -103,12 +101,16 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return result
 
 
-def _paths() -> List[str]:
-    return [
-        path
-        for path in [_SOURCES_FILE, *sorted(glob.glob(_SOURCES_FOLDER + "/*.list"))]
-        if os.path.exists(path)
-    ]
+def _paths(task: ModuleTask, source: Source) -> List[str]:
+    """Return apt's files, and the file to add to, which may be in another folder."""
+    paths = [_SOURCES_FILE, *sorted(glob.glob(_SOURCES_FOLDER + "/*.list"))]
+    paths += [_own_path(task, source)] if task.args["state"] == "present" else []
+    return [path for path in paths if os.path.exists(path)]
+
+
+def _own_path(task: ModuleTask, source: Source) -> str:
+    path = os.path.join(_SOURCES_FOLDER, task.args["filename"] or _file_name(source))
+    return path if path.endswith(".list") else path + ".list"
 
 
 def _parse(line: str) -> Any:
@@ -133,9 +135,7 @@ def _edit(task: ModuleTask, before: Dict[str, str], requested: Source) -> Dict[s
         }
     if any(_parse(line) == requested for text in before.values() for line in text.splitlines()):
         return {}
-    name = task.args["filename"] or _file_name(requested)
-    path = name if name.startswith("/") else os.path.join(_SOURCES_FOLDER, name)
-    path = path if path.endswith(".list") else path + ".list"
+    path = _own_path(task, requested)
     text = before.get(path, "")
     if text and not text.endswith("\n"):
         text += "\n"
@@ -158,4 +158,4 @@ def _write(task: ModuleTask, texts: Dict[str, str]) -> None:
         if mode is None and not os.path.exists(path):
             # apt downloads files as another user, who must be able to read this file.
             mode = 0o644
-        files.replace(path, text.encode(), mode=mode)
+        files.replace(path, editing.to_bytes(text), mode=mode)

@@ -128,6 +128,12 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     removing = state in ("absent", "removed")
     if args["autoremove"] and not removing:
         raise task.fail("autoremove needs state=absent, or no state", results=[])
+    if args["download_only"] and removing:
+        raise task.fail(
+            "download_only changes no packages, so it cannot remove any; omit it, or omit "
+            "state=absent and autoremove",
+            results=[],
+        )
     before = rpm.installed(task, args["installroot"])
     if removing:
         steps, notes = _removal(task, names, before)

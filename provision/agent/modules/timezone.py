@@ -51,6 +51,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
 
 def _exists(name: str) -> bool:
     """Return whether the node has this time zone. Other files in the folder are lists of zones."""
+    # Debian's "localtime" is a link to /etc/localtime, which would then lead to itself.
+    if os.path.basename(name) == "localtime":
+        return False
     try:
         with open(os.path.join(_ZONES, name), "rb") as file:
             return file.read(4) == b"TZif"
