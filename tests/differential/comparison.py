@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
 import pytest
-from hypothesis import HealthCheck, event, settings
+from hypothesis import HealthCheck, currently_in_test_context, event, settings
 
 from tests.differential.machine import Result
 
@@ -100,12 +100,12 @@ def compare(
     ours = _run(tools.provision, world, example, returned)
     assert ours.check.state == ours.before, f"check mode changed something: {example}"
     first = theirs.first
-    event("fails" if first.failed else "changes" if first.changed else "changes nothing")
+    _count("fails" if first.failed else "changes" if first.changed else "changes nothing")
     if ours == theirs:
         return None
     for difference in known:
         if difference.explains(example, ours, theirs):
-            event(f"known: {difference.text[:60]}")
+            _count(f"known: {difference.text[:60]}")
             return difference
     pytest.fail(_describe(example, ours, theirs), pytrace=False)
 
@@ -120,6 +120,11 @@ def generated(number: int) -> settings:
         report_multiple_bugs=False,
         suppress_health_check=[HealthCheck.too_slow, HealthCheck.function_scoped_fixture],
     )
+
+
+def _count(outcome: str) -> None:
+    if currently_in_test_context():
+        event(outcome)
 
 
 def _run(tool: Callable[..., Result], world: World, example: Example, returned: Callable) -> Run:
