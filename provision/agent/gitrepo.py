@@ -6,7 +6,7 @@ import contextlib
 import os
 import re
 import shlex
-from typing import Any, Dict, List, Mapping, Optional
+from typing import Any, Dict, List, Mapping, NamedTuple, Optional
 
 from provision.agent import safe_path
 from provision.agent.task import Completed, ModuleFailed, ModuleTask
@@ -35,6 +35,13 @@ def _normalize_url(url: str) -> str:
     return re.sub("^file://", "", url.strip())
 
 
+class Target(NamedTuple):
+    """A revision to check out, and the local branch that follows it, if there is one."""
+
+    revision: str
+    branch: Optional[str]
+
+
 class Repository:
     """The repository that the task's arguments describe.
 
@@ -49,6 +56,8 @@ class Repository:
         self.url: str = task.args["repo"]
         self.version: str = task.args["version"]
         self.env = environment(task.args)
+        # If dest is not a valid repository, git must not act on one that surrounds it.
+        self._ceiling = {"GIT_CEILING_DIRECTORIES": os.path.dirname(os.path.realpath(self.dest))}
 
     def git(self, *words: str, inside: bool = True, must_succeed: bool = True) -> Completed:
         """Run git, in the repository unless ``inside`` is False."""
@@ -57,7 +66,8 @@ class Repository:
             command = ["sh", "-c", 'umask "$0" && exec "$@"', str(self.args["umask"]), *command]
         with contextlib.ExitStack() as stack:
             cwd = stack.enter_context(safe_path.pinned(self.dest)) if inside else None
-            return self.task.run(command, cwd=cwd, env=self.env, must_succeed=must_succeed)
+            env = dict(self.env, **self._ceiling) if inside else self.env
+            return self.task.run(command, cwd=cwd, env=env, must_succeed=must_succeed)
 
     def exists(self) -> bool:
         """Return whether dest is a repository of the requested kind."""
@@ -104,7 +114,10 @@ class Repository:
         if _SHA.match(self.version):
             return self.version.lower()
         names = [self.version]
-        if self.version != "HEAD":
+        if self.version == "HEAD":
+            branch = self._current_branch() if self.dest and self.exists() else ""
+            names[:0] = [f"refs/heads/{branch}"] if branch else []
+        else:
             names = [f"refs/tags/{self.version}^{{}}", f"refs/tags/{self.version}"]
             names.insert(0, f"refs/heads/{self.version}")
         completed = self.git("ls-remote", self.url, *names, inside=False)
@@ -141,7 +154,7 @@ class Repository:
         if args["refspec"] or (args["depth"] and _SHA.match(self.version)):
             self.fetch()
         if not args["bare"]:
-            self.switch()
+            self.switch(force=True)
 
     def _has_separate_git_dir(self) -> bool:
         return self.args["separate_git_dir"] is not None
@@ -185,20 +198,42 @@ class Repository:
         remote_refs = self.git("ls-remote", self.url, *names).stdout
         return [f"+{name}:{names[name]}" for name in names if f"\t{name}\n" in remote_refs + "\n"]
 
-    def switch(self) -> None:
-        """Check out the version. A branch tracks its remote branch; other versions detach HEAD."""
-        branch = self._default_branch() if self.version == "HEAD" else self.version
+    def target(self) -> Target:
+        """Return what the version stands for after a fetch. HEAD stays on the current branch."""
+        branch = self.version
+        if self.version == "HEAD":
+            branch = self._current_branch()
+            if not self._has_ref(f"refs/remotes/{self.remote}/{branch}"):
+                branch = self._default_branch()
         tracking = f"refs/remotes/{self.remote}/{branch}"
         if self._has_ref(tracking) and not _SHA.match(self.version):
-            self.git("checkout", "--force", "-B", branch, tracking)
+            return Target(tracking, branch)
+        commit = f"{self.version}^{{commit}}"
+        if self.git("rev-parse", "--verify", "-q", commit, must_succeed=False).rc != 0:
+            raise self.task.fail(
+                f"cannot check out '{self.version}' in {self.dest}: the repository has no such "
+                "branch, tag or commit; correct version"
+            )
+        return Target(self.version, None)
+
+    def switch(self, force: bool, target: Optional[Target] = None) -> None:
+        """Check out the version. A branch tracks its remote branch; other versions detach HEAD.
+
+        Parameters:
+            force: discard local modifications, and overwrite untracked files that are in the way.
+        """
+        revision, branch = target or self.target()
+        options = ["--force"] if force else []
+        if branch:
+            self.git("checkout", *options, "-B", branch, revision)
             self.git("branch", f"--set-upstream-to={self.remote}/{branch}", must_succeed=False)
         else:
-            self.git("checkout", "--force", self.version, "--")
+            self.git("checkout", *options, revision, "--")
         self.git("config", "--local", "--unset", _UNFINISHED, must_succeed=False)
 
-    def reset(self) -> None:
-        """Discard local modifications."""
-        self.git("reset", "--hard", "HEAD", "--")
+    def _current_branch(self) -> str:
+        name = self.git("symbolic-ref", "-q", "HEAD", must_succeed=False).stdout.strip()
+        return name[len("refs/heads/") :]
 
     def _has_ref(self, ref: str) -> bool:
         return self.git("show-ref", "--verify", "-q", ref, must_succeed=False).rc == 0
@@ -210,21 +245,21 @@ class Repository:
         prefix = f"refs/remotes/{self.remote}/"
         return branch[len(prefix) :] if branch.startswith(prefix) else "HEAD"
 
-    def submodules(self) -> bool:
+    def submodules(self, force: bool = True) -> bool:
         """Update the submodules, and return whether any has changed."""
         if self.args["bare"] or not os.path.exists(os.path.join(self.dest, ".gitmodules")):
             return False
         before = self.git("submodule", "status", "--recursive", must_succeed=False).stdout
         self.git("submodule", "sync", "--recursive")
-        words = ["submodule", "update", "--init", "--recursive", "--force"]
+        words = ["submodule", "update", "--init", "--recursive", *(["--force"] if force else [])]
         self.git(*words, *(["--remote"] if self.args["track_submodules"] else []))
         return before != self.git("submodule", "status", "--recursive").stdout
 
-    def verify(self) -> None:
+    def verify(self, commit: str = "HEAD") -> None:
         """Check that the commit or annotated tag has a valid signature from an allowed key."""
         kind = self.git("cat-file", "-t", self.version, must_succeed=False).stdout.strip()
         word = "verify-tag" if kind == "tag" else "verify-commit"
-        revision = self.version if kind == "tag" else "HEAD"
+        revision = self.version if kind == "tag" else commit
         completed = self.git(word, "--raw", revision, must_succeed=False)
         if completed.rc != 0:
             raise self.task.fail(

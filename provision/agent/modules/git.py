@@ -18,11 +18,20 @@ SPEC = Spec(
     params=(
         Param("repo", "The URL, or a path on the node.", required=True, aliases=("name",)),
         Param("dest", "The directory. Not required with clone=false.", type="path"),
-        Param("version", "A branch, a tag, a full SHA-1, or HEAD.", default="HEAD"),
+        Param(
+            "version",
+            "A branch, a tag, a full SHA-1, or HEAD for the current or default branch.",
+            default="HEAD",
+        ),
         Param("remote", "The remote's name.", default="origin"),
         Param("update", "Update an existing checkout.", type="bool", default=True),
         Param("clone", "Clone if there is no repository.", type="bool", default=True),
-        Param("force", "Discard local modifications.", type="bool", default=False),
+        Param(
+            "force",
+            "Discard local modifications, and overwrite untracked files that are in the way.",
+            type="bool",
+            default=False,
+        ),
         Param("depth", "Fetch only this many commits.", type="int"),
         Param("single_branch", "Only clone the version's branch.", type="bool", default=False),
         Param("bare", "Clone without a working tree.", type="bool", default=False),
@@ -76,6 +85,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail("separate_git_dir and bare cannot be combined")
     if args["archive_prefix"] and not args["archive"]:
         raise task.fail("archive_prefix needs archive")
+    if args["archive"]:
+        _archive_format(task)
     if isinstance(args["umask"], int):
         # YAML reads 0022 as a number.
         args["umask"] = f"{args['umask']:o}"
@@ -135,16 +146,18 @@ def _update(
     _move_git_dir(task, repository, result)
     if unfinished:
         repository.remove_index_lock()
-    if modified:
-        repository.reset()
-        result["msg"] = f"Local modifications exist in the destination: {repository.dest}"
     result["remote_url_changed"] = repository.set_url()
     repository.fetch()
-    if not args["bare"]:
-        repository.switch()
-    submodules_changed = repository.submodules() if args["recursive"] else False
+    # Local modifications are only discarded once the version is known to exist and be trusted.
+    target = None if args["bare"] else repository.target()
     if args["verify_commit"]:
-        repository.verify()
+        repository.verify(target.revision if target else "HEAD")
+    force = args["force"] or unfinished
+    if target:
+        repository.switch(force, target)
+    if modified:
+        result["msg"] = f"Local modifications exist in the destination: {repository.dest}"
+    submodules_changed = repository.submodules(force) if args["recursive"] else False
     result["after"] = repository.head()
     result["changed"] = (
         result["changed"]
@@ -181,15 +194,21 @@ def _move_git_dir(task: ModuleTask, repository: Repository, result: Dict[str, An
     result.update(changed=True, git_dir_before=current_dir, git_dir_now=repository.directory())
 
 
+def _archive_format(task: ModuleTask) -> str:
+    path = task.args["archive"]
+    kinds = {".zip": "zip", ".tar.gz": "tar.gz", ".tgz": "tgz", ".tar": "tar"}
+    kind = next((kinds[end] for end in kinds if path.endswith(end)), None)
+    if kind is None:
+        raise task.fail(f"archive {path} has to end in one of {', '.join(kinds)}")
+    return kind
+
+
 def _archive(task: ModuleTask, repository: Repository, result: Dict[str, Any]) -> Dict[str, Any]:
     """Write the ``archive``, unless one with the same content exists."""
     path = task.args["archive"]
     if not path or task.check:
         return result
-    kinds = {".zip": "zip", ".tar.gz": "tar.gz", ".tgz": "tgz", ".tar": "tar"}
-    kind = next((kinds[end] for end in kinds if path.endswith(end)), None)
-    if kind is None:
-        raise task.fail(f"archive {path} has to end in one of {', '.join(kinds)}")
+    kind = _archive_format(task)
     folder = tempfile.mkdtemp(prefix="provision-git-")
     try:
         archive = os.path.join(folder, "archive." + kind)

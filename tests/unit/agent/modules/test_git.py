@@ -177,3 +177,25 @@ def test_local_changes_are_kept_if_the_index_is_lost(
     (tmp_path / "c" / "f").write_text("mine")
     (tmp_path / "c" / ".git" / "index").unlink()
     assert "Local modifications" in call("git", **args)["msg"]
+
+
+@pytest.mark.parametrize(
+    "mistake", [{"version": "none"}, {"verify_commit": True}, {"archive": "a.rar"}]
+)
+def test_force_discards_nothing_if_the_update_cannot_succeed(
+    call: Any, source: Path, tmp_path: Path, mistake: dict[str, Any]
+) -> None:
+    args = {"repo": str(source), "dest": str(tmp_path / "c")}
+    call("git", **args)
+    (tmp_path / "c" / "f").write_text("mine")
+    assert call("git", force=True, **args, **mistake)["failed"]
+    assert (tmp_path / "c" / "f").read_text() == "mine"
+
+
+def test_a_surrounding_repository_is_left_alone(call: Any, source: Path, tmp_path: Path) -> None:
+    outer = tmp_path / "outer"
+    call("git", repo=str(source), dest=str(outer))
+    (outer / "f").write_text("mine")
+    (outer / "inner" / ".git").mkdir(parents=True)
+    assert call("git", repo=str(source), dest=str(outer / "inner"), force=True)["failed"]
+    assert (outer / "f").read_text() == "mine"
