@@ -246,6 +246,7 @@ def parse_text(
         pair = _KEY.fullmatch(text[start:end])
         if pair and is_option(pair[1]):
             pairs[pair[1]] = _read_value(pair[2])
+            rest.append("\n" * text.count("\n", position, start))  # do not join two commands
         else:
             rest.append(text[position:end])
         position = end
