@@ -131,7 +131,12 @@ def _check_values(
     for name, option in options.items():
         if name in values and option.get("choices"):
             yield from _check_choices(name, option["choices"], values[name])
-    yield from _check_relations(parent, values)
+    defaults = {
+        name: option["default"]
+        for name, option in options.items()
+        if option.get("default") is not None
+    }
+    yield from _check_relations(parent, {**defaults, **values})
 
 
 def _check_type(name: str, option: Mapping[str, Any], values: dict[str, Any]) -> Iterator[str]:
@@ -191,7 +196,7 @@ def _check_relations(parent: Mapping[str, Any], values: Mapping[str, Any]) -> It
         if not any(name in values for name in names):
             yield f"one of these parameters is required: {', '.join(names)}"
     for name, value, required, *more in parent.get("required_if") or ():
-        missing = [other for other in required if values.get(other) is None]
+        missing = [other for other in required if other not in values]
         one_is_enough = bool(more and more[0])
         if one_is_enough and len(missing) < len(required):
             continue
