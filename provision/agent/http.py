@@ -37,6 +37,16 @@ def read(response: Response) -> bytes:
         raise HttpError(f"the answer was truncated: {error}") from None
 
 
+def suggested_name(response: Response) -> str:
+    """Return the file name from Content-Disposition without its folders, or an empty string."""
+    from email.message import Message
+
+    message = Message()
+    message["Content-Disposition"] = response.header("content-disposition")
+    name = os.path.basename(message.get_filename() or "")
+    return "" if name in (".", "..") or "\0" in name else name
+
+
 def download(task: ModuleTask, request: Request, path: str) -> Response:
     """Write the body of a successful response to a file (mode 0600 if it is new).
 

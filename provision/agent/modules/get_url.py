@@ -27,7 +27,12 @@ SPEC = Spec(
     summary="Download a file over HTTP, HTTPS or FTP to the node.",
     params=(
         Param("url", "URL of the file.", required=True),
-        Param("dest", "The file, or its directory.", type="path", required=True),
+        Param(
+            "dest",
+            "The file, or its directory, in which the server's answer decides the name.",
+            type="path",
+            required=True,
+        ),
         Param(
             "checksum",
             "algorithm:hex, or algorithm:URL of a file with checksums. A file with this checksum "
@@ -162,6 +167,15 @@ def _fetch(
                 return dict(_keep_existing(task, dest, result, start), status_code=304, msg=message)
             raise
         result["status_code"] = response.status
+        if response.status not in (200, 203):  # such as 204 No Content or 206 Partial Content
+            raise task.fail(
+                f"{result['url']} answered {response.status} {response.reason}, and not with the "
+                "file; check the URL and headers",
+                **result,
+            )
+        if dest != args["dest"]:  # a directory
+            file_name = http.suggested_name(response) or _file_name(response.url)
+            result["dest"] = dest = os.path.join(args["dest"], file_name)
         result["checksum_src"] = files.digest(temporary)
         result["md5sum"] = files.md5sum(temporary)
         if expected:
@@ -177,6 +191,9 @@ def _fetch(
         if result["checksum_dest"] == result["checksum_src"]:
             result["changed"] = permissions.apply(dest, args, False).changed
         else:
+            # A task with a mode may have made the file read-only itself.
+            if exists and args["mode"] is None and not os.access(dest, os.W_OK):
+                raise task.fail(f"{dest} is not writable; make it writable, or set mode", **result)
             if exists and args["backup"]:
                 result["backup_file"] = files.backup(dest)
             permissions.replace(dest, temporary, args)

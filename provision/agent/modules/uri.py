@@ -224,7 +224,7 @@ def _store(
     path = args["dest"]
     if os.path.isdir(path):
         name = os.path.basename(urllib.parse.urlsplit(response.url).path)
-        path = os.path.join(path, name or "index.html")
+        path = os.path.join(path, http.suggested_name(response) or name or "index.html")
     files.existing_parent(task, path)
     if not os.path.isfile(path) or files.read_bytes(path) != content:
         permissions.replace(path, content, args)
