@@ -76,8 +76,13 @@ class Desired:
         if self.mode.endswith("-job") and mode_of(current)[0] != self.mode:
             new_spec.pop("UpdateConfig", None)  # the swarm refuses it for jobs
         changed = self.differences(current)
+        # A default can depend on whether its group exists: parallelism is 0 in an empty group.
+        groups = {param.partition(".")[0] for param in changed}
+        if "logging.driver" in changed and "logging.options" not in self._forms:
+            new_spec.get("TaskTemplate", {}).pop("LogDriver", None)  # options fit only one driver
         for field in self._fields:
-            if field.param in self._forms and (not current or field.param in changed):
+            is_changed = not current or field.param.partition(".")[0] in groups
+            if field.param in self._forms and is_changed:
                 field.write(new_spec, self._requested(field, current))
         old_mode, old_replicas = mode_of(current)
         replicas = self.replicas

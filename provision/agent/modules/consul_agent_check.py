@@ -27,7 +27,7 @@ SPEC = Spec(
         Param("name", "The check's name. Required to register it."),
         Param("id", "Its ID on this agent. Default: the name."),
         Param("state", default="present", choices=("present", "absent")),
-        Param("service_id", "The service to check. Default: the node."),
+        Param("service_id", "The service to check. Default for a new check: the node."),
         Param(
             "args",
             "A command that checks it. Needs interval, and an agent that allows scripts.",
@@ -61,6 +61,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     requested = dict(check_definition(args, args["args"]), ID=identity, Name=args["name"])
     if args["service_id"]:
         requested["ServiceID"] = args["service_id"]
+    # A registration replaces the previous one, so repeat the settings that the task omits.
+    for param, key in (("notes", "Notes"), ("service_id", "ServiceID")):
+        if args[param] is None and current and current.get(key):
+            requested[key] = current[key]
     if not check_differs(consul, args["host"], requested):
         return registration_result(task, "check", None, current, current)
     if task.check:
