@@ -1,0 +1,204 @@
+"""The deliberate differences of the modules for a swarm's services, secrets and configs."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from dataclasses import replace
+
+from provision.agent.docker.service_fields import FIELDS
+from tests.differential.allowances import (
+    Allowances,
+    converges,
+    each_setting,
+    each_step,
+    refused,
+    without_idle_changes,
+)
+from tests.differential.comparison import Example
+
+ALLOWANCES = Allowances()
+ALL = "`docker_config`, `docker_secret`, `docker_swarm_service`"
+STORED = "`docker_config`, `docker_secret`"
+SERVICE = {"name": "web", "image": "127.0.0.1:1/app:1", "replicas": 0}
+_CONTAINER = ("TaskTemplate", "ContainerSpec")
+_SECRETS, _CONFIGS = (("web", *_CONTAINER, key) for key in ("Secrets", "Configs"))
+_PARAMS = {
+    **{field.path: field.param for field in FIELDS},
+    **{(*_CONTAINER, name.title()): name for name in ("mounts", "secrets", "configs")},
+    ("TaskTemplate", "Networks"): "networks",
+    ("EndpointSpec", "Ports"): "publish",
+}
+
+
+def service(args, **first):
+    """Return an example with a service that the reference has created."""
+    state = (("reference", "docker_swarm_service", {**SERVICE, **first}),)
+    return Example("docker_swarm_service", {**SERVICE, **args}, state)
+
+
+def stored(module, args, tool="reference", **first):
+    """Return an example with an existing secret or config."""
+    return Example(module, {"name": "app", **args}, ((tool, module, {"name": "app", **first}),))
+
+
+def _is_omitted(args, key):
+    """Return whether a service's setting has a parameter that the task does not set."""
+    param = next((name for path, name in _PARAMS.items() if key[1 : len(path) + 1] == path), None)
+    if param is None or (param == "env" and "env_files" in args):
+        return False
+    group, _, option = param.partition(".")
+    return group not in args or (bool(option) and option not in args[group])
+
+
+def _names(state):
+    return {key[0] for key in state}
+
+
+@ALLOWANCES.add(
+    ALL,
+    "Nothing is removed until the swarm has accepted the replacement, and no version is removed "
+    "if another one is in use. Ansible removes first, so empty data or an invalid setting with a "
+    "new `mode` loses the object.",
+    stored("docker_secret", {"data": ""}, data="precious"),
+)
+def _validation(example, ours, theirs):
+    if refused(ours) and theirs.first.failed and _names(theirs.first.state) < _names(ours.before):
+        return theirs._replace(first=ours.first, second=ours.second)
+    return theirs
+
+
+@ALLOWANCES.add(
+    ALL,
+    "`state: absent` ignores the other settings, such as a `data_src` that no longer exists. "
+    "Ansible fails on them.",
+    stored("docker_config", {"state": "absent", "data_src": "/tmp/missing"}, data="1"),
+)
+def _absent(example, ours, theirs):
+    if example.args.get("state") != "absent" or not theirs.check.failed or not refused(theirs):
+        return theirs
+    name = example.args["name"]
+    others = {key: value for key, value in ours.before.items() if key[0].split("_v")[0] != name}
+    if converges(ours) and ours.first.state == others:
+        return ours
+    return theirs._replace(check=ours.check) if refused(ours) else theirs
+
+
+@ALLOWANCES.add(
+    STORED,
+    "A list or dict as `data` is stored as JSON, which applications can read. Ansible stores "
+    "Python's notation; provision leaves that in place if it is the same value.",
+    stored("docker_config", {"data": {"a": True}}, data="1"),
+)
+def _structures(example, ours, theirs):
+    data = example.args.get("data")
+    if not isinstance(data, dict | list) or example.args.get("state") == "absent":
+        return theirs
+    texts = (json.dumps(data).encode(), str(data).encode())
+    hashes = tuple(hashlib.sha224(text).hexdigest() for text in texts)
+    if hashes[0] in ours.before.values() and converges(ours) and not ours.first.changed:
+        return ours
+    return each_setting(ours, theirs, lambda key, *values: values in (texts, hashes))
+
+
+@ALLOWANCES.add(
+    STORED,
+    "`versions_to_keep` applies when a version is created, and spares versions in use. Ansible "
+    "removes the last surplus version one run later without reporting it, and fails if one is in "
+    "use.",
+    stored(
+        "docker_config",
+        {"data": "2", "rolling_versions": True, "versions_to_keep": 1},
+        data="1",
+        rolling_versions=True,
+    ),
+)
+def _old_versions(example, ours, theirs):
+    args = example.args
+    keep = args.get("versions_to_keep", -1) or 1
+    if not args.get("rolling_versions") or "state" in args or keep < 0 or ours.first.failed:
+        return theirs
+
+    def versions(state):
+        return sorted(name for name in _names(state) if name.startswith("app_v"))
+
+    in_use = {
+        name
+        for name in versions(ours.before)
+        if f"'{name}'" in str(ours.before.get(_SECRETS) or ours.before.get(_CONFIGS))
+    }
+    known = versions({**ours.before, **ours.first.state})
+    expected = in_use.union(known[-keep:]) if ours.first.changed else set(known)
+    if set(versions(ours.first.state)) != expected:
+        return theirs
+    surplus = set(versions({**ours.before, **ours.first.state, **ours.second.state})[:-keep])
+
+    def adjust(our, their):
+        is_stopped = their.failed and "is in use" in their.result["msg"]
+        return replace(our, state=their.state) if is_stopped else their
+
+    return each_setting(ours, each_step(ours, theirs, adjust), lambda key, *_: key[0] in surplus)
+
+
+@ALLOWANCES.add(
+    STORED,
+    "Only `force` replaces one that another client created. Ansible also does so for new labels.",
+    stored("docker_secret", {"data": "1", "labels": {"a": "1"}}, "engine", data="precious"),
+)
+def _other_clients(example, ours, theirs):
+    is_foreign = any(tool == "engine" for tool, *_ in example.state or ())
+    is_kept = converges(ours) and ours.first.state == ours.before
+    return ours if is_foreign and is_kept and example.args.get("labels") else theirs
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "An update keeps the settings that the task omits; use `[]` or `{}` to remove them. Ansible "
+    "drops them, mounts and secrets included, whenever anything else changes.",
+    service({"hostname": "one"}, mounts=[{"source": "/a", "target": "/a"}]),
+)
+def _omitted_settings(example, ours, theirs):
+    if example.module != "docker_swarm_service" or not ours.before:
+        return theirs
+    return each_setting(
+        ours,
+        theirs,
+        lambda key, our, their: _is_omitted(example.args, key) and our == ours.before.get(key),
+    )
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "Omitted options of `restart_config`, `update_config` and `rollback_config` have Docker's "
+    "defaults, and a job runs all its tasks at once. Under Ansible, tasks are then never "
+    "restarted, a failing update continues, and a job runs one task at a time.",
+    Example("docker_swarm_service", {**SERVICE, "restart_config": {"max_attempts": 3}}),
+)
+def _defaults(example, ours, theirs):
+    defaults = {
+        "Condition": ("any", "none"),
+        "Delay": (5 * 10**9, None),
+        "FailureAction": ("pause", "continue"),
+        "Order": ("stop-first", "start-first"),
+    }
+
+    def is_default(key, our, their):
+        if key[-1] == "MaxConcurrent":
+            return our == ours.first.state.get((*key[:-1], "TotalCompletions"))
+        return defaults.get(key[-1]) == (our, their) and _is_omitted(example.args, key)
+
+    return each_setting(ours, theirs, is_default)
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "A setting that is only spelled differently, or that equals Docker's default, is no change. "
+    "Ansible updates the service, which can restart its tasks.",
+    service({"stop_grace_period": "10s"}),
+)
+def _idle_changes(example, ours, theirs):
+    is_service = example.module == "docker_swarm_service" and not example.args.get("force_update")
+    return without_idle_changes(ours, theirs) if is_service else theirs
+
+
+DIFFERENCES = tuple(ALLOWANCES.differences)
