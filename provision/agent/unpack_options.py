@@ -74,7 +74,7 @@ def options_from(extra: List[str], **options: Any) -> Options:
 
 def _words(text: str) -> List[str]:
     """Split an item that holds several options, but not the spaces in a pattern."""
-    words = []
+    words: List[str] = []
     for option in re.split(r"\s+(?=--)", text.strip()):
         words += option.split(None, 1) if re.match(r"--[\w-]+\s", option) else [option]
     return [word for word in words if word]

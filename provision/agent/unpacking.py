@@ -88,6 +88,12 @@ class Plan:
                 f"{path} is a directory with content, but not a directory in the archive; move "
                 f"it away, or exclude '{member.name}'"
             )
+        if member.in_zip and kind and (kind == "directory") != (member.kind == "directory"):
+            # Unlike tar, unzip never exchanges a file and a directory.
+            raise ModuleFailed(
+                f"{path} is a {kind}, but not a {kind} in the archive; move it away, or exclude "
+                f"'{member.name}'"
+            )
         if member.kind != "hard":
             return
         target = self._real_path(hard_target(member, self._dest, self._options), member)
@@ -251,7 +257,10 @@ def member_differs(member: Member, path: str, options: Options, dest: str) -> bo
         target = hard_target(member, dest, options)
         return not os.path.lexists(target) or not os.path.samestat(info, os.lstat(target))
     has_own_mode = options.args["mode"] in (None, "") and member.mode is not None
-    mode_differs = has_own_mode and stat.S_IMODE(info.st_mode) != _mode(member, options)
+    mode_differs = has_own_mode and stat.S_IMODE(info.st_mode) not in (
+        member.mode,
+        _mode(member, options),
+    )
     if member.kind == "directory":
         # unzip leaves the mode of a directory that exists.
         return not stat.S_ISDIR(info.st_mode) or (mode_differs and not member.in_zip)
@@ -269,12 +278,14 @@ def _is_exact(member: Member, path: str, options: Options, dest: str) -> bool:
     """Return whether writing a member that has the right content would change nothing."""
     if member.kind == "hard":
         return not member_differs(member, path, options, dest)
+    if member.kind == "link" and member.in_zip:  # it gets the current time
+        return False
     info = os.lstat(path)
     uid, gid = _owner(member, options)
     return (
         (member.kind == "link" or stat.S_IMODE(info.st_mode) == _mode(member, options))
-        and uid in (-1, info.st_uid)
-        and gid in (-1, info.st_gid)
+        and info.st_uid == (os.geteuid() if uid == -1 else uid)
+        and info.st_gid == (os.getegid() if gid == -1 else gid)
         and int(info.st_mtime) == int(member.mtime)
     )
 

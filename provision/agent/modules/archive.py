@@ -217,7 +217,7 @@ def _members(
             add_content(path)
         else:
             add(path)
-    return list(dict.fromkeys(members))
+    return list({name: (path, name) for path, name in members}.values())
 
 
 def _real_name(path: str) -> str:

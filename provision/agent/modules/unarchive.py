@@ -187,7 +187,7 @@ def _check_include(task: ModuleTask, selected: List[Member], result: Dict[str, A
 
 
 def _is_dest(member: Member, options: Options) -> bool:
-    return member.kind == "directory" and unpack_options.stripped(member.name, options) in ("", ".")
+    return unpack_options.stripped(member.name, options) in ("", ".")
 
 
 def _listed_name(member: Member, options: Options) -> str:
