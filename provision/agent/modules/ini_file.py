@@ -48,7 +48,7 @@ SPEC = Spec(
         ),
         Param(
             "modify_inactive_option",
-            "Replace a commented line of the option.",
+            "Replace a commented line of the option, if no active line can take the value.",
             type="bool",
             default=True,
         ),
