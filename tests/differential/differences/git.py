@@ -1,0 +1,40 @@
+"""The deliberate differences of git."""
+
+from __future__ import annotations
+
+from tests.differential.comparison import Difference, Example
+
+
+def _validates_first(example, ours, theirs):
+    is_invalid = example.args["version"] == "missing" or "archive" in example.args
+    # A failed first checkout leaves a clone, which the next run finishes.
+    is_kept = example.state == "absent" or ours.second.state == ours.before
+    is_refused = theirs.first.failed or example.args.get("update") is False
+    return is_invalid and is_refused and ours.first.failed and is_kept
+
+
+def _keeps_untracked(example, ours, theirs):
+    return (
+        example.state == "in the way"
+        and not example.args.get("force")
+        and "would be overwritten" in ours.first.result.get("msg", "")
+        and ours.second.state == ours.before
+    )
+
+
+DIFFERENCES = (
+    Difference(
+        "`git`",
+        "With an unknown `version` or an invalid `archive` name, the task fails before `force` "
+        "discards anything. Ansible discards local modifications first.",
+        Example("git", {"version": "missing", "force": True}, "modified"),
+        _validates_first,
+    ),
+    Difference(
+        "`git`",
+        "Without `force`, the task fails if it would overwrite an untracked file. Ansible fails "
+        "only for a branch that it has not checked out before, and otherwise overwrites the file.",
+        Example("git", {"version": "main"}, "in the way"),
+        _keeps_untracked,
+    ),
+)
