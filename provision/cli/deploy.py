@@ -191,6 +191,8 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
     from provision.cluster.engines import manager_of
     from provision.cluster.workloads.stacks import remove
 
+    if not all(stacks):
+        raise UsageError("a stack's name is empty", hint="check the variables in the command")
     _, engine = manager_of(open_cluster(ctx))
     confirm(f"Remove {', '.join(stacks)}?", yes=check or yes)
     for name in stacks:

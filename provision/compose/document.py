@@ -75,7 +75,8 @@ def _check_version(file: Section) -> None:
 def _redeclare(earlier: dict[str, Any], later: Section, warnings: list[str]) -> None:
     """Remove the earlier secrets and configs that a later file replaces. Warn about kept names."""
     for key, entry in later.sections():
-        if any(origin in entry for origin in ORIGINS) and later.name in ("secrets", "configs"):
+        has_origin = any(entry.raw(origin) not in (None, False) for origin in ORIGINS)
+        if has_origin and later.name in ("secrets", "configs"):
             earlier.pop(key, None)
         declared = earlier.get(key) or {}
         warnings += [

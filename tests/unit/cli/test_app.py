@@ -36,6 +36,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         (["bootstrap"], "provision up"),
         (["bootstrap", "nomad"], "'WHAT': 'nomad' is not one of 'consul'"),
         (["deploy", "example", "wbe"], "did you mean 'web'?"),
+        (["deploy", "rm", "shop", ""], "name is empty"),
         (["verify"], "provision up"),
         (["ssh", "node-1"], "provision machine create"),
         (["doc", "coppy"], "did you mean"),
