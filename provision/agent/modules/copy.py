@@ -252,14 +252,27 @@ def put(
         result["md5sum"] = files.md5sum(content)
     if task.check or not parent:
         return dict(result, **file_info.describe(dest))
-    permissions.validate(dict(args, directory_mode=None), False)
-    validator = files.validator(task, args["validate"])
-    if args["backup"] and exists:
-        result["backup_file"] = files.backup(dest)
     if isinstance(content, IncomingContent):
         content = _verified(task, content, checksum)
-    permissions.replace(dest, content, args, validator, _times(content))
+    result.update(_write(task, dest, content, backup=args["backup"] and exists))
     return dict(result, **file_info.describe(dest))
+
+
+def _write(task: ModuleTask, dest: str, content: Any, backup: bool) -> Dict[str, str]:
+    """Replace the file, and return ``backup_file`` if requested. A refusal leaves no backup."""
+    args = task.args
+    permissions.validate(dict(args, directory_mode=None), False)
+    validator = files.validator(task, args["validate"])
+    result = {"backup_file": files.backup(dest)} if backup and not validator else {}
+
+    def check(path: str) -> None:
+        assert validator
+        validator(path)
+        if backup:
+            result["backup_file"] = files.backup(dest)
+
+    permissions.replace(dest, content, args, check if validator else None, _times(content))
+    return result
 
 
 def _times(content: Any) -> Optional[Tuple[int, int]]:

@@ -107,7 +107,8 @@ class _Change:
         self.after.update(change.after)
 
     def result(self, task: ModuleTask, state: str) -> Dict[str, Any]:
-        details = file_info.describe(self.path)
+        is_gone = state == "absent" and not task.check
+        details: Dict[str, Any] = {"state": state} if is_gone else file_info.describe(self.path)
         if task.check:
             details["state"] = self.state
         result = dict(details, changed=self.changed, path=self.path)

@@ -13,7 +13,12 @@ from provision.runner.context import Action, TaskContext
 from provision.runner.files.contents import Content
 from provision.runner.files.lookup import find, read
 from provision.runner.outcome import Result
-from provision.templating.template_files import DELIMITERS, with_file_variables, with_header
+from provision.templating.template_files import (
+    DELIMITERS,
+    split_header,
+    with_file_variables,
+    with_header,
+)
 
 _FROM_COPY = (
     "dest",
@@ -40,11 +45,22 @@ def run(context: TaskContext) -> Result:
     path, text = read_template(context)
     scope = with_file_variables(context.scope, path, str(args["src"]), args["dest"])
     rendered = context.run.templar.render_text(text, scope, name=str(path))
-    ending = _ENDINGS[args["newline_sequence"]]
+    header = dict(split_header(text, str(path))[1])
+    ending = header.get("newline_sequence") or _ENDINGS[args["newline_sequence"]]
     if ending != "\n":
-        rendered = rendered.replace("\n", ending)
+        rendered = rendered.replace("\r\n", "\n").replace("\n", ending)
     copy_args = {name: args[name] for name in _FROM_COPY if name in args}
-    content = rendered.encode(args["output_encoding"] or "utf-8", "surrogateescape")
+    try:
+        content = rendered.encode(args["output_encoding"] or "utf-8", "surrogateescape")
+    except (LookupError, UnicodeError) as error:
+        # The text of a UnicodeError quotes the content, which may be secret.
+        is_unknown = isinstance(error, LookupError)
+        reason = "there is no such encoding" if is_unknown else "it lacks one of the characters"
+        raise TaskFailed(
+            f"cannot write {path.name} as {args['output_encoding']}: {reason}",
+            at=context.task.at,
+            hint="set output_encoding to an encoding such as utf-8",
+        ) from None
     return send(context, Content(content), path, COPY.validate(copy_args))
 
 

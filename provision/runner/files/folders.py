@@ -40,7 +40,7 @@ def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
     """Yield a folder and everything in it, sorted by name.
 
     Parameters:
-        follow: Follow symbolic links.
+        follow: Follow symbolic links, except those without a target.
 
     Raises:
         OSError: A file or folder cannot be read.
@@ -52,7 +52,7 @@ def parts(folder: str, follow: bool, below: str = "") -> Iterator[Part]:
         path = f"{below}/{entry.name}" if below else entry.name
         if entry.is_dir(follow_symlinks=follow):
             yield from parts(entry.path, follow, path)
-        elif entry.is_symlink() and not follow:
+        elif entry.is_symlink() and not (follow and os.path.exists(entry.path)):  # noqa: PTH110
             yield Part(entry.path, path, "link")
         elif entry.is_file():
             stat = entry.stat()
