@@ -76,7 +76,7 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
 def _pruned(value: Mapping[str, Any]) -> Dict[str, Any]:
     """Return a mount without the options that are not set."""
     pruned = {k: _pruned(v) if isinstance(v, Mapping) else v for k, v in value.items()}
-    unset = (None, "", {}, [])
+    unset: Tuple[Any, ...] = (None, "", {}, [])
     return {
         k: v for k, v in pruned.items() if v not in unset and (k, v) != ("Consistency", "default")
     }
