@@ -6,7 +6,7 @@ import os
 from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent import files, http, http_request, permissions
-from provision.agent.spec import Param, Spec
+from provision.agent.spec import FALSE_WORDS, TRUE_WORDS, Param, Spec
 from provision.agent.task import ModuleTask
 
 SPEC = Spec(
@@ -90,6 +90,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     ]
     if args["state"] == "absent":
         return _remove(task, dest, existing_keys)
+    types = " ".join(args["types"]).split()
+    if not types or set(types) - {"deb", "deb-src"}:  # apt would refuse all repositories
+        raise task.fail(f"types must be deb, deb-src or both, not {args['types']}")
     key_path, key, signed_by = _key(task, slug, existing_keys)
     text = _text(args, signed_by)
     before = files.read_bytes(dest) if os.path.exists(dest) else None
@@ -134,6 +137,8 @@ def _text(args: Dict[str, Any], signed_by: Optional[str]) -> str:
         if value is None:
             continue
         name = _NAMES.get(field) or "-".join(part.capitalize() for part in field.split("_"))
+        if field == "by_hash" and value.lower() in TRUE_WORDS | FALSE_WORDS:
+            value = value.lower() in TRUE_WORDS
         if isinstance(value, bool):
             value = "yes" if value else "no"
         elif isinstance(value, list):
