@@ -311,9 +311,10 @@ def _coerce_list(
 def _convert(place: str, param: Param, kind: str, value: Any) -> Any:
     if kind == "raw" or (param.structure == "keep" and isinstance(value, (dict, list))):
         return value
-    convert = conversion.BY_TYPE.get(kind, conversion.to_text)
     try:
-        return conversion.to_json(value) if param.structure == "json" else convert(value)
+        if param.structure == "json":
+            return conversion.to_json(value)
+        return conversion.BY_TYPE[kind if kind in conversion.BY_TYPE else "str"](value)
     except ValueError as error:
         raise _type_error(place, param, str(error), value) from None
 
