@@ -146,6 +146,14 @@ BASE = Unpacking("tgz", APP, {}, {})
 @example(Unpacking("tar", HARD, {"run": file(b"2"), "conf": Entry("hard", "run")}, {}))
 @example(Unpacking("zip", {"café.txt": file(b"text", 0o4755)}, {}, {"list_files": True}))
 @example(Unpacking("zip", {**APP, "conf": file()}, {}, {"exclude": ["conf"]}))
+@example(
+    Unpacking(
+        "tar",
+        {"conf": folder(), "run": file()},
+        {"conf": folder(owner=OWNERS[-1])},
+        {"keep_newer": True, "extra_opts": ["--no-same-owner"]},
+    )
+)
 def test_unarchive_agrees(machine, tmp_path, case):
     run(machine, tmp_path, case)
 

@@ -193,7 +193,22 @@ def _replaced_newer(case, ours):
     )
 
 
-def _keeps_newer_in_zip(case, ours, theirs):
+def _keeps_newer(case, ours, theirs):
+    if case.args.get("keep_newer") and "--no-same-owner" in case.args.get("extra_opts", []):
+        # tar creates an empty folder anew, which changes its owner.
+        owners = {
+            name: entry.owner
+            for name, entry in ours.first.state.items()
+            if entry.kind == ours.before.get(name, file()).kind == "folder"
+            and not any(other.startswith(f"{name}/") for other in ours.before)
+        }
+        return with_states(
+            theirs,
+            lambda state: {
+                name: entry._replace(owner=owners.get(name, entry.owner))
+                for name, entry in state.items()
+            },
+        )
     is_relevant = case.kind == "zip" and case.args.get("keep_newer")
     if not is_relevant or not converges(ours) or _replaced_newer(case, ours):
         return None
@@ -241,9 +256,10 @@ DIFFERENCES = differences(
     ),
     Promise(
         "`keep_newer` keeps everything that is at least as new as the member, in zip as in tar "
-        "archives. With zip, Ansible replaces newer links and files of the same age.",
+        "archives. With zip, Ansible replaces newer links and files of the same age; with tar, it "
+        "recreates empty folders.",
         Unpacking("zip", _NEW, {"run": file(b"my own")}, {"keep_newer": True}),
-        _keeps_newer_in_zip,
+        _keeps_newer,
     ),
     Promise(
         "`dest` never gets the mode or owner of the archive's `.` entry, and existing folders that "
