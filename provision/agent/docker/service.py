@@ -87,7 +87,7 @@ class Desired:
         old_mode, old_replicas = mode_of(current)
         replicas = self.replicas
         if replicas < 0:
-            replicas = old_replicas if current and old_mode == self.mode else 1
+            replicas = old_replicas if current and old_mode not in _GLOBAL_MODES else 1
         new_spec["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, self._concurrent)}
         if self.force and current:
             new_spec["TaskTemplate"]["ForceUpdate"] = _force_update_count(current) + 1

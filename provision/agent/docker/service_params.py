@@ -179,7 +179,7 @@ PARAMS: Tuple[Param, ...] = (
     ),
     Param(
         "mode",
-        "Changing the mode removes and recreates the service, and requires image.",
+        "Changing the mode recreates the service. A change to replicated requires image.",
         default="replicated",
         choices=("replicated", "global", "replicated-job", "global-job"),
     ),

@@ -81,11 +81,12 @@ def _change(
     rebuild = "mode" in changed
     spec = desired.spec(service["Spec"])
     path = f"/services/{segment(service['ID'])}"
-    if rebuild and not task.args["image"]:
-        current_mode, mode = changed["mode"]
+    # replicated is the default, so the task may not have mentioned a mode at all.
+    if rebuild and desired.mode == "replicated" and not task.args["image"]:
+        mode = changed["mode"][0]
         raise task.fail(
-            f"service {task.args['name']} has mode {current_mode}, and mode {mode} would recreate "
-            f"it; set mode={current_mode} to keep it. To change the mode, image is required"
+            f"service {task.args['name']} has mode {mode}, and mode replicated would recreate it; "
+            f"set mode={mode} to keep it, or set image to confirm the change"
         )
     if rebuild and not task.check:
         _rebuild(task, engine, service, spec)

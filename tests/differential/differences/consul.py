@@ -272,7 +272,7 @@ def _idle_changes(example, ours, theirs):
     "`consul_*`",
     "Check mode foresees the result of `cas`, locks and invalid values. Ansible reports a change "
     "for these, and skips `consul` and `consul_session`.",
-    Example("consul", {"service_name": "web", "service_port": 80}),
+    Example("consul_session", {"checks": ["serfHealth"]}),
 )
 def _check_mode(example, ours, theirs):
     return with_exact_check_mode(ours, theirs)

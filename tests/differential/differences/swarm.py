@@ -31,7 +31,7 @@ _PARAMS = {
 }
 
 
-def service(args, **first):
+def service(args, /, **first):
     """Return an example with a service that the reference has created."""
     state = (("reference", "docker_swarm_service", {**SERVICE, **first}),)
     return Example("docker_swarm_service", {**SERVICE, **args}, state)
@@ -149,6 +149,38 @@ def _other_clients(example, ours, theirs):
     is_foreign = any(tool == "engine" for tool, *_ in example.state or ())
     is_kept = converges(ours) and ours.first.state == ours.before
     return ours if is_foreign and is_kept and example.args.get("labels") else theirs
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "An existing service needs no `image`, unless it would be recreated in the default mode. "
+    "Numbers and booleans in `env`, `command` and options become text. Ansible refuses these.",
+    service({"image": None, "hostname": "one"}),
+)
+def _without_image(example, ours, theirs):
+    if example.args.get("image", "") is not None or not ours.before or not refused(theirs):
+        return theirs
+    image = ("web", *_CONTAINER, "Image")
+    is_kept = ours.first.state.get(image) == ours.before[image]
+    if example.args.get("mode", "replicated") == "replicated":
+        is_kept = is_kept and ("web", "original") in ours.first.state
+    return ours if is_kept else theirs
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "`mode` can change together with `networks`, and a global service can become replicated "
+    "without `replicas`. Ansible fails, in the second case after it has removed the service.",
+    service({"replicas": -1}, mode="global"),
+)
+def _mode_changes(example, ours, theirs):
+    args = example.args
+    is_affected = "networks" in args or args.get("replicas") == -1
+    if not (is_affected and ours.check.returned.get("rebuilt") and theirs.first.failed):
+        return theirs
+    mode = args.get("mode", "replicated").title().replace("-", "")
+    is_rebuilt = not ours.first.failed and ours.first.state.get(("web", "Mode", "Name")) == mode
+    return ours if is_rebuilt or refused(ours) else theirs
 
 
 @ALLOWANCES.add(

@@ -52,6 +52,8 @@ class Swarm(ApiWorld):
             spec = entry["Spec"]
             if kind == "services":
                 spec = normalized(spec)
+                # The counter's first value has no effect.
+                spec["TaskTemplate"]["ForceUpdate"] &= entry["ID"] in self._first
             elif "Data" in spec:
                 spec["Data"] = base64.b64decode(spec["Data"])
             objects[spec["Name"]] = {**spec, "original": entry["ID"] in self._first}
@@ -279,6 +281,7 @@ def service_examples(draw):
 @example(service({"image": None}, mode="global"))
 @example(service({"env": ["B=1", "B=0"]}))
 @example(service({"env": "A=1,B=2"}))
+@example(service({"mode": "replicated-job", "replicas": -1}, replicas=2))
 @example(service({"command": "a 'b"}))
 def test_docker_swarm_service(swarm, case):
     run(swarm, case)
