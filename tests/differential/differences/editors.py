@@ -13,7 +13,7 @@ _SYSCTL = {"name": "x.a", "sysctl_file": "f", "reload": False, "sysctl_set": Fal
 
 
 def _content(state):
-    entry = state.get("f")
+    entry = state.get("f") or state.get("new/folder/f")
     if entry and entry.kind == "link":
         entry = state.get(entry.content)
     return entry.content if entry else b""
@@ -258,7 +258,7 @@ def _other_parameters_stay(example, ours, theirs):
         example.module == "sysctl"
         and _converges(ours)
         and not theirs.first.failed
-        and _parameters(ours.first.state) == _parameters(theirs.first.state)
+        and _parameters(ours.first.state).get(name) == _parameters(theirs.first.state).get(name)
         and {line.partition(b"=")[0].strip() for line in _lost(ours)} <= {name}
     )
 
@@ -477,7 +477,8 @@ DIFFERENCES = (
     Difference(
         "`sysctl`",
         "Only the lines of the parameter change, and one of them remains. Ansible reformats the "
-        "whole file, and keeps conflicting lines if the last one is right.",
+        "whole file, drops repeated lines of other parameters, and keeps conflicting lines of "
+        "this one if the last is right.",
         Example("sysctl", {**_SYSCTL, "value": "1"}, {"f": file(b"x.b = 1\n")}),
         _other_parameters_stay,
     ),
