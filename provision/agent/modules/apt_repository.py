@@ -82,7 +82,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     result["changed"] = bool(changed)
     if task.diff and changed:
         texts = ["".join(side.get(path, "") for path in changed) for side in (before, after)]
-        result["diff"] = files.content_diff(", ".join(changed), *map(editing.to_bytes, texts))
+        old, new = map(editing.to_bytes, texts)
+        result["diff"] = files.content_diff(", ".join(changed), old, new)
     result["sources_added"] = [path for path in changed if path not in before]
     result["sources_removed"] = [
         path for path in changed if path != _SOURCES_FILE and not after[path].strip()

@@ -24,7 +24,11 @@ SPEC = Spec(
             "state", "Whether it should exist.", default="present", choices=("absent", "present")
         ),
         Param("user", "The crontab's user, or the user that runs a job in cron_file."),
-        Param("cron_file", "A file in /etc/cron.d, or an absolute path, instead of a crontab."),
+        Param(
+            "cron_file",
+            "A file in /etc/cron.d, or an absolute path, instead of a crontab.",
+            type="path",
+        ),
         Param("minute", "0-59, *, */2.", default="*"),
         Param("hour", "0-23.", default="*"),
         Param("day", "Day of the month, 1-31.", default="*", aliases=("dom",)),
@@ -82,9 +86,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if args["cron_file"]:
         result["cron_file"] = args["cron_file"]
     if task.diff and result["changed"]:
-        result["diff"] = files.content_diff(
-            path or "crontab", *map(editing.to_bytes, (before, after))
-        )
+        old, new = map(editing.to_bytes, (before, after))
+        result["diff"] = files.content_diff(path or "crontab", old, new)
     if result["changed"] and not task.check:
         if args["backup"]:
             result["backup_file"] = _backup(before)
