@@ -64,6 +64,8 @@ def returned(result):
 @generated(100)
 @given(case=examples)
 @pinned({"path": "@/f/", "state": "absent"})
+@pinned({"path": "@/f", "src": "@/new", "state": "link", "force": True, "group": "no such name"})
+@pinned({"path": "@/new", "src": "@/f", "state": "link", "follow": False, "mode": "0999"})
 @pinned({"path": "@/d/", "state": "touch"})
 @pinned({"path": "@/new", "state": "directory", "modification_time": "201901020304.05"})
 @pinned({"path": "@/d", "recurse": True, "modification_time": "201901020304.05"})

@@ -309,7 +309,7 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
                 path=path,
                 src=src,
             )
-        if before != "absent" or (args["follow"] and not missing):
+        if not missing if args["follow"] else before != "absent":
             permissions.validate(args, task.check)
         change.becomes("link")
         if before == "link":

@@ -104,6 +104,10 @@ def _ignores_the_slash(example, ours, theirs):
 
 def _accepts_what_is_there(example, ours, theirs):
     args, state = example.args, ours.before
+    if example.module == "file" and "mode must be" in str(theirs.first.result.get("msg")):
+        path = _resolve(state, _name(example, "path"), follow=False)
+        is_link = _kind(ours.first.state, path) == "link" and args.get("follow") is False
+        return is_link and _succeeds(ours)
     if example.module != "file" or _contents(ours.second.state) != _contents(state):
         return False
     path = _resolve(state, _name(example, "path"))
@@ -371,7 +375,8 @@ DIFFERENCES = (
     Difference(
         "`file`",
         "`state: hard` accepts a path that is `src` or leads to it, and `state: file` with "
-        "`follow: false` a link to a file. Ansible fails, or replaces the path with `force`.",
+        "`follow: false` a link to a file. Ansible fails, or replaces the path with `force`. "
+        "The `mode` of a link itself is ignored, even an invalid one.",
         Example("file", {"path": "@/f", "src": "@/f", "state": "hard"}, _FILES),
         _accepts_what_is_there,
     ),
