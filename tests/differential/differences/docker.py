@@ -100,6 +100,21 @@ def _empty_setting(example, ours, theirs):
     )
 
 
+def _updates_in_place(example, ours, theirs):
+    if example.module != "docker_container" or not _converges(ours) or theirs.first.failed:
+        return False
+    old, our, their = (
+        state.get("container df-app", {})
+        for state in (ours.before, ours.first.state, theirs.first.state)
+    )
+    if not (our.get("Original") and ours.check.changed):
+        return False
+    if their.get("Original"):
+        return (ours.first, ours.second) == (theirs.first, theirs.second)
+    limits = [key for key in ("NanoCpus", "PidsLimit") if our.get(key) != old.get(key)]
+    return bool(limits) and all(our.get(key) == their.get(key) for key in limits)
+
+
 def _keeps_connections(example, ours, theirs):
     return example.module == "docker_network" and (
         (example.args.get("state") == "absent" and _refuses(ours, "active endpoints"))
@@ -157,6 +172,13 @@ DIFFERENCES = (
         "in every run.",
         existing_container({}, {"hostname": ""}),
         _empty_setting,
+    ),
+    Difference(
+        "`docker_container`",
+        "Limits such as `cpus` change in place, and check mode reports it. Ansible recreates the "
+        "container for `cpus`, and its check mode misses the limits that it changes in place.",
+        existing_container({}, {"cpus": 0.5}),
+        _updates_in_place,
     ),
     Difference(
         "`docker_network`",
