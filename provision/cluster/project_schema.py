@@ -15,7 +15,7 @@ from typing import Any
 
 from provision.cluster import sizes
 from provision.errors import DataError, Location, UsageError, did_you_mean
-from provision.located import location_of, parse_yaml, plain_yaml, yaml_as_written
+from provision.located import VaultText, location_of, parse_yaml, plain_yaml, yaml_as_written
 from provision.resources import resource
 
 SCHEMA = Path(__file__).with_name("provision.schema.json")
@@ -78,6 +78,12 @@ class _Reader:
             written: the same value with each scalar as its text.
         """
         at = location_of(value) or at
+        if isinstance(value, VaultText | set | tuple):
+            raise DataError(
+                f"{path} cannot have a YAML tag such as !vault or !!set",
+                at=at,
+                hint="write a plain value, or pass an encrypted file with `-e @FILE`",
+            )
         if path in _SIZES:
             try:
                 return _SIZES[path](written)

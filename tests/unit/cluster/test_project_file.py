@@ -147,6 +147,8 @@ def test_a_folder_without_the_file_declares_nothing(tmp_path: Path) -> None:
         ("swarm: {default_addr_pool: [banana]}", "'banana'", ""),
         ("swarm: {subnet_size: 99}", "swarm.subnet_size cannot be 99", "at most 29"),
         ("swarm: {certificate_hours: -1}", "cannot be -1", "at least 0"),
+        ("variables: {a: !vault '$ANSIBLE_VAULT;1.1;AES256'}", "variables.a cannot have", "-e @"),
+        ("variables: {a: !!set {b}}", "variables.a cannot have a YAML tag", ""),
         ("cpus: .nan", "not a number of CPUs", ""),
         ("nodes: 1:30", "nodes must be a number", "digits"),
         ("nodes: 100000", "nodes cannot be 100000", f"at most {MAX_NODES}"),
