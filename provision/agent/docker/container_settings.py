@@ -73,6 +73,12 @@ def mount(entry: Mapping[str, Any]) -> Dict[str, Any]:
     return _pruned(engine_mount)
 
 
+def reported_mount(mount: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return an Engine's description of a mount without empty values."""
+    options = {k: reported_mount(v) if isinstance(v, Mapping) else v for k, v in mount.items()}
+    return {key: value for key, value in _pruned(options).items() if value}
+
+
 def _pruned(value: Mapping[str, Any]) -> Dict[str, Any]:
     """Return a mount without the options that are not set."""
     pruned = {k: _pruned(v) if isinstance(v, Mapping) else v for k, v in value.items()}
@@ -248,7 +254,7 @@ def _links(param: str, value: List[str]) -> List[str]:
 
 
 def _decode_mounts(mounts: List[Mapping[str, Any]]) -> List[Dict[str, Any]]:
-    return [_pruned(mount) for mount in mounts]
+    return [reported_mount(mount) for mount in mounts]
 
 
 def _decode_links(value: List[str]) -> List[str]:
