@@ -38,7 +38,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail("name is empty", hint="name a parameter, such as net.ipv4.ip_forward")
     value: Optional[str] = None
     if args["state"] == "present":
-        value = _kernel_word(args["value"].strip().replace("\n", " "))
+        value = _kernel_word(args["name"], args["value"].strip().replace("\n", " "))
     path = safe_path.resolve(args["sysctl_file"])
     before = editing.to_text(files.read_bytes(path)) if os.path.exists(path) else ""
     after = _edit(before, args["name"], value)
@@ -71,7 +71,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     return result
 
 
-def _kernel_word(value: str) -> str:
+def _kernel_word(name: str, value: str) -> str:
+    if _key(name) == "kernel.printk_devkmsg":  # It accepts only on, off and ratelimit.
+        return {"True": "on", "False": "off"}.get(value, value)
     # YAML turns yes and no into booleans, and the kernel expects 0 and 1.
     word = value.lower()
     return "1" if word in TRUE_WORDS else "0" if word in FALSE_WORDS else value

@@ -232,3 +232,10 @@ def test_a_delimiter_can_have_accents_and_escapes() -> None:
     assert joined.decode() == "a\né\t€\\n\nb"
     with pytest.raises(ModuleFailed, match="invalid escape sequence"):
         assemble.join_fragments([], "\\xz")
+
+
+def test_sysctl_keeps_on_for_the_parameter_that_accepts_no_number(call, tmp_path):
+    path = tmp_path / "sysctl.conf"
+    for name in ("kernel.printk_devkmsg", "net.ipv4.ip_forward"):
+        call("sysctl", name=name, value="on", sysctl_file=str(path), reload=False)
+    assert path.read_text() == "kernel.printk_devkmsg=on\nnet.ipv4.ip_forward=1\n"
