@@ -31,6 +31,9 @@ from provision.agent.docker.streams import demultiplexed
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleTask
 
+_NEEDED_TO_RECREATE = (("log_options", "log_driver"), ("restart_retries", "restart_policy"))
+"""Settings that would apply to a default, and not to what the old container has."""
+
 
 class Container:
     """One run of docker_container.
@@ -188,6 +191,12 @@ class Container:
         return True
 
     def _recreate(self, container: Mapping[str, Any]) -> None:
+        for option, needed in _NEEDED_TO_RECREATE:
+            if option in self._changes and self._args[needed] is None:
+                raise self._task.fail(
+                    f"container {self._args['name']} was kept: a change of {option} recreates it, "
+                    f"which needs {needed}; set {needed}, too"
+                )
         if not self._args["image"]:
             self._args["image"] = self._image_of(container)
         mode = self._args["network_mode"]

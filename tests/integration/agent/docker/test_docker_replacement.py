@@ -178,6 +178,14 @@ def test_booleans_that_an_earlier_release_wrote_recreate_nothing(module, shell):
     assert not module("docker_container", log_options={"compress": False}, **APP)["changed"]
 
 
+def test_log_options_without_their_driver_recreate_nothing(module, shell):
+    shell(RUN.format("--log-driver local"))
+    before = containers(shell)
+    result = module("docker_container", log_options={"max-size": "1m"}, **APP)
+    assert "needs log_driver" in result["msg"]
+    assert containers(shell) == before
+
+
 def test_an_invalid_filter_prunes_nothing(module, shell):
     shell(f"docker create --name kept-app --label kept {IMAGE}")
     before = containers(shell)
