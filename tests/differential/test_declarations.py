@@ -64,9 +64,6 @@ ACCEPTED = {
         r"git: accept_hostkey excludes accept_newhostkey",
         r"service\.name: required",
     ),
-    "A known gap: provision does not expand ~ and variables in this path.": (
-        r"cron\.cron_file: type",
-    ),
     "provision also expands ~ and variables in this path.": (
         r"consul\w*\.ca_path: type",
         r"shell\.executable: type",

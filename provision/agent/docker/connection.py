@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import os
 from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
 
+from provision.agent.conversion import to_dict
 from provision.agent.engine_api import DEFAULT_HOST, Engine
 from provision.agent.spec import FALSE_WORDS, Param
 from provision.agent.task import ModuleFailed, ModuleTask
@@ -184,6 +187,24 @@ def with_lowercase_booleans(options: Optional[Mapping[str, str]]) -> Dict[str, s
         key: value.lower() if value in ("True", "False") else value
         for key, value in (options or {}).items()
     }
+
+
+def as_meant(stored: Optional[Mapping[str, str]], requested: Mapping[str, str]) -> Dict[str, str]:
+    """Return labels or options with the requested value wherever only an old spelling differs.
+
+    Releases up to 0.3 wrote ``true`` as True, kept quotes, and read ``a=1 b=2`` as one entry.
+    """
+    values = dict(stored or {})
+    readings = [with_lowercase_booleans(values)]
+    entries = [f"{name}={value}" for name, value in values.items()]
+    # An open quote continues after a comma.
+    for text in [*entries, *map(",".join, itertools.permutations(entries[:20], 2))]:
+        with contextlib.suppress(ValueError):
+            readings.append(to_dict(text))
+    for name, value in requested.items():
+        if any(reading.get(name) == value for reading in readings):
+            values[name] = value
+    return values
 
 
 def engine_text(value: Any) -> str:

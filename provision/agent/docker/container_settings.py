@@ -234,7 +234,7 @@ def _requests(param: str, value: List[Mapping[str, Any]]) -> List[Dict[str, Any]
             "Count": entry["count"] or 0,
             "DeviceIDs": entry["device_ids"] or [],
             "Capabilities": entry["capabilities"] or [],
-            "Options": option_values(entry["options"]),
+            "Options": {str(key): str(text) for key, text in (entry["options"] or {}).items()},
         }
         for entry in value
     ]

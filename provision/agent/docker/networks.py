@@ -5,7 +5,12 @@ from __future__ import annotations
 import ipaddress
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import option_values, text_values, with_lowercase_booleans
+from provision.agent.docker.connection import (
+    as_meant,
+    option_values,
+    text_values,
+    with_lowercase_booleans,
+)
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
@@ -160,7 +165,8 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
             requested,
         )
     labels = text_values(args["labels"])
-    pairs["labels"] = ({key: (network.get("Labels") or {}).get(key) for key in labels}, labels)
+    current_labels = as_meant(network.get("Labels"), labels)
+    pairs["labels"] = ({key: current_labels.get(key) for key in labels}, labels)
     changes = {
         param: (value, requested)
         for param, (value, requested) in pairs.items()

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
-import shlex
 from typing import Any, Dict, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import COLLECTION, CONNECTION, text_values, with_engine
+from provision.agent.docker.connection import (
+    COLLECTION,
+    CONNECTION,
+    as_meant,
+    text_values,
+    with_engine,
+)
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
@@ -66,10 +70,11 @@ def _present(
         changed["exists"] = (False, True)
     else:
         differing = _differences(volume, task.args)
-        if recreate != "always" and differing and not _differences(_resplit(volume), task.args):
+        meant = _as_meant(volume, task.args) if differing else volume
+        if recreate != "always" and differing and not _differences(meant, task.args):
             warnings.append(
-                f"volume {volume['Name']} was kept, although an earlier release joined several of "
-                f"its {' and '.join(differing)} into one value"
+                f"volume {volume['Name']} was kept, although an earlier release spelled its "
+                f"{' and '.join(differing)} differently"
             )
         elif recreate == "always" or (differing and recreate == "options-changed"):
             changed = dict(differing, recreated=(False, True))
@@ -138,17 +143,12 @@ def _differences(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
     return differences
 
 
-def _resplit(volume: Mapping[str, Any]) -> Dict[str, Any]:
-    """Return the volume as it was meant. Releases up to 0.3 read ``a=1 b=2`` as one entry."""
-    meant = dict(volume)
-    for key in ("Options", "Labels"):
-        meant[key] = dict(volume.get(key) or {})
-        for name, value in (volume.get(key) or {}).items():
-            with contextlib.suppress(ValueError):
-                meant[key].update(
-                    dict(word.split("=", 1) for word in shlex.split(f"{name}={value}"))
-                )
-    return meant
+def _as_meant(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Any]:
+    return dict(
+        volume,
+        Options=as_meant(volume.get("Options"), args["driver_options"]),
+        Labels=as_meant(volume.get("Labels"), args["labels"]),
+    )
 
 
 def _result(

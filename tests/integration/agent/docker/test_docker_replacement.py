@@ -178,6 +178,24 @@ def test_booleans_that_an_earlier_release_wrote_recreate_nothing(module, shell):
     assert not module("docker_container", log_options={"compress": False}, **APP)["changed"]
 
 
+@pytest.mark.parametrize(
+    ("stored", "labels"),
+    [
+        ("--label backup=True", {"backup": "true"}),
+        ("--label 'app=shop tier=db'", "app=shop tier=db"),
+        ('--label "owner=O\'Brien" --label tier=db', "owner=O'Brien,tier=db"),
+    ],
+)
+def test_labels_in_the_spelling_of_an_earlier_release_recreate_nothing(
+    module, shell, stored, labels
+):
+    shell(f"docker volume create {stored} kept-data; docker network create {stored} kept-net")
+    volume = module("docker_volume", name="kept-data", labels=labels, recreate="options-changed")
+    assert not volume["changed"]
+    assert "was kept" in volume["warnings"][0]
+    assert not module("docker_network", name="kept-net", labels=labels)["changed"]
+
+
 def test_log_options_without_their_driver_recreate_nothing(module, shell):
     shell(RUN.format("--log-driver local"))
     before = containers(shell)
