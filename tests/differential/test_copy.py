@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.differential import trees
 from tests.differential.comparison import Example, compare, generated
 from tests.differential.differences.files import DIFFERENCES, KNOWN
-from tests.differential.folder import OWNERS, file, link
+from tests.differential.folder import OWNERS, file, folder, link
 from tests.differential.tasks import local_tasks
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
@@ -126,8 +126,8 @@ def returned(result):
     return {**values, "backup_file": bool(result.get("backup_file"))}
 
 
-def agree(tools, folder, case):
-    tree = Tree(folder)
+def agree(tools, parent, case):
+    tree = Tree(parent)
     # For a folder, the reference returns the values of whatever it copied last.
     is_folder = case.args.get("src") in FOLDER_SOURCES
     values = (lambda result: {}) if is_folder else returned
@@ -155,6 +155,7 @@ def test_copies_on_the_node_agree(machine, tmp_path, case):
 @pinned("copy", {"force": False}, f=file(), new=link("nothing"))
 @pinned("copy", {"backup": True}, f=file(b"x"), new=file(mode=0o4755, owner=OWNERS[-1]))
 @pinned("copy", {"src": "@/d/"}, **{"d/f": file(), "d/up": link("nothing")})
+@pinned("copy", {"src": "@/e", "dest": "@/f"}, e=folder(), f=file())
 def test_copies_from_the_controller_agree(tasks, tmp_path, case):
     agree(tasks, tmp_path, case)
 
@@ -165,5 +166,6 @@ def test_copies_from_the_controller_agree(tasks, tmp_path, case):
 @pinned("template", {"newline_sequence": "\r"}, f=file(b"{% if word %}\nx\n{% endif %}\n\n"))
 @pinned("template", {"newline_sequence": "\r\n"}, f=file(b"{% if word %}x{% endif %}\n"))
 @pinned("template", {"output_encoding": "ascii"}, f=file(b"{{ word }}"))
+@pinned("template", {}, f=file(b"plain text\r\n"))
 def test_templates_agree(tasks, tmp_path, case):
     agree(tasks, tmp_path, case)

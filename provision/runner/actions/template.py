@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 from provision.agent.modules.copy import SPEC as COPY
 from provision.agent.spec import Param, Spec
@@ -42,13 +44,16 @@ _ENDINGS = {text: end for end in ("\n", "\r", "\r\n") for text in (repr(end)[1:-
 
 def run(context: TaskContext) -> Result:
     args = context.args
-    path, text = read_template(context)
+    path, source = _read_source(context)
+    text = _with_options(source, path, context)
     scope = with_file_variables(context.scope, path, str(args["src"]), args["dest"])
     rendered = context.run.templar.render_text(text, scope, name=str(path))
-    header = dict(split_header(text, str(path))[1])
-    ending = header.get("newline_sequence") or _ENDINGS[args["newline_sequence"]]
+    ending = _ENDINGS[args["newline_sequence"]]
     if ending != "\n":
+        ending = dict(split_header(text, str(path))[1]).get("newline_sequence") or ending
         rendered = rendered.replace("\r\n", "\n").replace("\n", ending)
+    elif not _has_syntax(source, args):
+        rendered = source  # As in Ansible, plain text keeps its line endings.
     copy_args = {name: args[name] for name in _FROM_COPY if name in args}
     try:
         content = rendered.encode(args["output_encoding"] or "utf-8", "surrogateescape")
@@ -66,14 +71,28 @@ def run(context: TaskContext) -> Result:
 
 def read_template(context: TaskContext) -> tuple[Path, LocatedStr]:
     """Return the template's file, and its text with the task's options in the first line."""
+    path, source = _read_source(context)
+    return path, _with_options(source, path, context)
+
+
+def _with_options(source: str, path: Path, context: TaskContext) -> LocatedStr:
+    return LocatedStr(with_header(source, context.args), Location(str(path)))
+
+
+def _has_syntax(source: str, args: Mapping[str, Any]) -> bool:
+    defaults = {"block": "{%", "variable": "{{", "comment": "{#"}
+    starts = (args[f"{kind}_start_string"] or start for kind, start in defaults.items())
+    return source.startswith("#jinja2:") or any(start in source for start in starts)
+
+
+def _read_source(context: TaskContext) -> tuple[Path, str]:
     at = context.task.at
     path = find(context.search(), "templates", str(context.args["src"]), at=at)
     source = read(path, context.run.options.vault, True, at)
     try:
-        text = source.decode("utf-8")
+        return path, source.decode("utf-8")
     except UnicodeDecodeError:
         raise TaskFailed(f"{path} is not UTF-8", at=at) from None
-    return path, LocatedStr(with_header(text, context.args), Location(str(path)))
 
 
 def _params() -> tuple[Param, ...]:

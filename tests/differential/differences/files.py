@@ -240,7 +240,9 @@ def _copies_each_entry(example, ours, theirs):
             (_kind(before, name), entry.kind) in (("file", "folder"), ("folder", "file"))
             for name, entry in expected.items()
         )
-        return has_conflict and theirs.first.failed and set(before) <= set(after)
+        is_ignored = len(expected) == 1 and not theirs.first.changed  # an empty folder
+        is_blocked = has_conflict or _kind(before, _name(example, "dest")) == "file"
+        return is_blocked and (theirs.first.failed or is_ignored) and set(before) <= set(after)
     if not args.get("remote_src"):
         is_empty = len(expected) == 1 and not theirs.first.changed
         return is_empty and _succeeds(ours) and _kind(after, *expected) == "folder"
@@ -267,7 +269,7 @@ def _converts_all_line_endings(example, ours, theirs):
     if example.module != "template" or not (_succeeds(ours) and _succeeds(theirs)):
         return False
     ending = example.args.get("newline_sequence", "\n").replace("\\r\\n", "\r\n")
-    if b"newline_sequence" in ours.before[_name(example, "src")].content:
+    if ending != "\n" and b"newline_sequence" in ours.before[_name(example, "src")].content:
         ending = "\r\n"
     dest, encoding = _name(example, "dest"), example.args.get("output_encoding", "utf-8")
     if ending == "\n" or _different(ours, theirs) != {dest}:
