@@ -106,6 +106,35 @@ def _accepts_patterns(case, ours, theirs):
     return None
 
 
+def _unpacks_emptied_folders(case, ours, theirs):
+    patterns = [pattern.removeprefix("./") for pattern in case.args.get("exclude", [])]
+    emptied = [
+        name
+        for name, entry in case.packed.items()
+        if entry.kind == "folder" and f"{name}/*" in patterns
+    ]
+    if not emptied or not converges(ours) or theirs.first.failed:
+        return None
+    ends = tuple(f"/{name.rpartition('/')[2]}" for name in emptied)
+    folders = {
+        name: entry
+        for name, entry in ours.first.state.items()
+        if name.endswith(ends) and entry.kind == "folder" and name in _places(case)
+    }
+    adjusted = with_states(theirs, lambda state: {**state, **folders})
+    steps = []
+    for our, their in zip(ours[2:], adjusted[2:], strict=True):
+        listed, own = (step.returned.get("files") or [] for step in (their, our))
+        added = set(own) - set(listed)
+        is_complete = set(listed) <= set(own) and all(
+            f"/{name}"[:-1].endswith(ends) for name in added
+        )
+        returned = {**their.returned, "files": own} if own and is_complete else their.returned
+        changed = their.changed or (our.changed and their.state != theirs.first.state)
+        steps.append(replace(their, returned=returned, changed=changed))
+    return Run(theirs.before, theirs.check, *steps)
+
+
 def _leaves_unlisted_folders(case, ours, theirs):
     if not converges(ours) or theirs.first.failed:
         return None
@@ -253,6 +282,12 @@ DIFFERENCES = differences(
         "ignores the exclusion, depending on the format.",
         Unpacking("tar", _NEW, {}, {"include": ["r*"]}),
         _accepts_patterns,
+    ),
+    Promise(
+        "`exclude: conf/*` excludes only the content: the folder `conf` is listed, and gets `mode` "
+        "and `owner`. Under Ansible, tar creates it without them, and unzip does not create it.",
+        Unpacking("tar", {"conf": folder(), **_NEW}, {}, {"exclude": ["conf/*"], "mode": "0700"}),
+        _unpacks_emptied_folders,
     ),
     Promise(
         "`keep_newer` keeps everything that is at least as new as the member, in zip as in tar "
