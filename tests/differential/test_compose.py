@@ -84,6 +84,7 @@ def test_one_file_agrees(compare, files):
 )
 @example(Files(({"ports": ["80:80"], "dns": "10.0.0.1"}, {"ports": ["80:81"], "dns": "10.0.0.2"})))
 @example(Files(({"secrets": ["two"]}, {}), ({}, {"secrets": {"two": {"file": "one.txt"}}})))
+@example(Files(({"dns": "10.0.0.1"}, {"environment": {"A": Plain("2024-01-02")}})))
 def test_merged_files_agree(compare, files):
     compare(files)
 
@@ -93,6 +94,7 @@ def test_merged_files_agree(compare, files):
 @example("admin:${UNSET:-$2y$05$abc}")
 @example("${UNSET:-$apr1$salt$hash}")
 @example("${UNSET:-{}")
+@example("${SET:+$2y$05$abc}")
 def test_variables_agree(compare, text):
     compare(Files(({"labels": {"text": text}},)))
 

@@ -62,6 +62,8 @@ def _interpolates_like_a_shell(files, ours, theirs):
     special = r"\$\{\w+:?(\+|-[^}]*(\$[$S{]|\{x)|\?[^}]*[-{])|\$\w+-"
     if not re.search(special, text) or _name(ours) not in ("text", REFUSED):
         return False
+    if re.search(r"\+[^}]*\$[\d}]", text) and ours.path == REFUSED and ours.value:
+        return "does not start a variable" in ours.value  # a shell has $2, and Compose does not
     quoted = text.replace("$$", r"\$").replace("{x}", r"{x\}")
     command = ["bash", "-c", f'printf %s "{quoted}"']
     shell = subprocess.run(command, env=VARIABLES, capture_output=True, text=True)
@@ -83,6 +85,8 @@ def _keeps_numbers(files, ours, theirs):
         return "-0440}" in repr(files) and _same_entries(ours.value, _in_octal(theirs.value))
     if not re.search("/(Env|Labels)/", ours.path) or not theirs.value:
         return False
+    if re.fullmatch(r"\d{4}-\d\d-\d\d.*", ours.value or ""):
+        return theirs.value.startswith(ours.value[:10]) and theirs.value.endswith(" UTC")
     numbers = {"0o17": 15, "089": 89, "1.0": 1, "1e3": 1000, "1234567.5": 1234567.5}
     return ours.value in numbers and numbers[ours.value] == float(theirs.value)
 
@@ -253,9 +257,9 @@ IN_FILES = (
     ),
     Difference(
         "Compose: numbers",
-        "Without quotes, `1.0`, `1e3`, `089` and `0o17` reach variables and labels as written, and "
-        "`mode: ${MODE:-0440}` is octal. Docker passes `1`, `1000`, `89` and `15`, and reads that "
-        "mode as decimal.",
+        "Without quotes, `1.0`, `1e3`, `089`, `0o17` and dates reach variables and labels as "
+        "written, and `mode: ${MODE:-0440}` is octal. Docker passes `1`, `1000`, `89`, `15` and "
+        "a date with a time, and reads that mode as decimal.",
         Files(({"environment": {"A": Plain("1.0")}},)),
         _keeps_numbers,
     ),
