@@ -22,7 +22,19 @@ def _keeps_untracked(example, ours, theirs):
     )
 
 
+def _foresees_the_reset(example, ours, theirs):
+    is_foreseen = ours.check.changed and ours.first.changed and not theirs.check.changed
+    return example.args.get("force") and is_foreseen and ours[2:] == theirs[2:]
+
+
 DIFFERENCES = (
+    Difference(
+        "`git`",
+        "Check mode reports a change if `force` would discard local modifications. Ansible reports "
+        "it only in the real run.",
+        Example("git", {"version": "v1", "force": True}, "modified"),
+        _foresees_the_reset,
+    ),
     Difference(
         "`git`",
         "With an unknown `version` or an invalid `archive` name, the task fails before `force` "
