@@ -169,6 +169,19 @@ def _without_image(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`docker_swarm_service`",
+    "A digest that a client has pinned stays if `image` names the same tag; use `resolve_image` "
+    "to renew it. Ansible removes the digest, which restarts the tasks.",
+    service({}, image=f"{SERVICE['image']}@sha256:{'a' * 64}"),
+)
+def _pinned_digest(example, ours, theirs):
+    def is_pinned(key, our, their):
+        return key[-1] == "Image" and our == ours.before.get(key) and our.startswith(f"{their}@")
+
+    return each_setting(ours, theirs, is_pinned)
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
     "`mode` can change together with `networks`, and a global service can become replicated "
     "without `replicas`. Ansible fails, in the second case after it has removed the service.",
     service({"replicas": -1}, mode="global"),
