@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from tests.differential.archive_inputs import Packing, trees
 from tests.differential.comparison import Example, compare, generated
 from tests.differential.differences.archive import DIFFERENCES
-from tests.differential.folder import PAST, Folder, file, folder
+from tests.differential.folder import PAST, Folder, file, folder, link
 
 pytestmark = pytest.mark.differential
 
@@ -141,6 +141,18 @@ BRACKETS = Packing(
     Packing(
         {"app": folder(), "app/key": file(b"secret"), "app/run": file()},
         {"path": ["app"], "dest": "../out.x", "format": "zip", "exclusion_patterns": ["*/app/key"]},
+    )
+)
+@example(
+    Packing(
+        {"app": folder(), "app/a": file(b"1"), "conf": link("app"), "run": file(b"2")},
+        {"path": ["*"], "dest": "../out.x", "format": "gz", "remove": True},
+    )
+)
+@example(
+    Packing(
+        {"app": folder(), "app/a": file(b"1"), "conf": link("app"), "run": file(b"2")},
+        {"path": ["conf", "run"], "dest": "../out.x", "format": "gz", "remove": True},
     )
 )
 def test_archive_agrees(machine, tmp_path, case):

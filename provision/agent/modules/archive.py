@@ -112,7 +112,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     except OSError as error:
         raise task.fail(f"cannot read {error.filename}: {error.strerror}") from None
     if args["remove"] and os.path.isfile(dest):
-        if all(_is_folder(path) for path, _ in members):
+        if _are_leftovers(task, members, existing):
             # An earlier run has removed the files, so the archive is their only copy.
             return _finish(task, dest, result, "archive")
         _refuse_archive_in_source(task, dest, existing)
@@ -132,6 +132,20 @@ def _finish(task: ModuleTask, dest: str, result: Dict[str, Any], state: str) -> 
     if os.path.exists(dest):
         result["changed"] |= permissions.apply(dest, task.args, task.check).changed
     return {**file_info.describe(dest), **result, "dest_state": state}
+
+
+def _are_leftovers(task: ModuleTask, members: List[Tuple[str, str]], paths: List[str]) -> bool:
+    """Return whether an earlier run with ``remove`` can have left all these members.
+
+    It leaves folders, and a listed link to a folder, whose target may be gone since.
+    """
+    links = [path for path in paths if not _is_folder(path) and not os.path.isfile(path)]
+    if links != sorted(set(task.args["path"])):
+        inside = tuple(os.path.join(path, "") for path in links)
+        members = [item for item in members if not os.path.join(item[0], "").startswith(inside)]
+    elif not any(map(os.path.exists, links)):
+        return True
+    return all(_is_folder(path) for path, _ in members)
 
 
 def _is_folder(path: str) -> bool:
