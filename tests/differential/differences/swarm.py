@@ -169,9 +169,9 @@ def _without_image(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`docker_swarm_service`",
-    "A digest that a client has pinned stays if `image` names the same tag; use `resolve_image` "
-    "to renew it. Ansible removes the digest, which restarts the tasks.",
-    service({}, image=f"{SERVICE['image']}@sha256:{'a' * 64}"),
+    "A digest that a client has pinned stays if `image` names the same tag. Ansible removes it "
+    "in any update, even in one for a setting that equals Docker's default.",
+    service({"stop_grace_period": "10s"}, image=f"{SERVICE['image']}@sha256:{'a' * 64}"),
 )
 def _pinned_digest(example, ours, theirs):
     def is_pinned(key, our, their):
