@@ -231,6 +231,19 @@ class Repository:
             self.git("checkout", *options, revision, "--")
         self.git("config", "--local", "--unset", _UNFINISHED, must_succeed=False)
 
+    def refuse_untracked(self, target: Target) -> None:
+        """Fail if the first checkout of a branch would overwrite an untracked file."""
+        if not target.branch or self._has_ref(f"refs/heads/{target.branch}"):
+            return
+        untracked = self.git("ls-files", "-z", "--others", "--exclude-standard").stdout
+        incoming = self.git("ls-tree", "-rz", "--name-only", target.revision).stdout
+        names = set(untracked.split("\0")) & set(incoming.split("\0")) - {""}
+        if names:
+            raise self.task.fail(
+                f"cannot check out '{self.version}' in {self.dest}: the untracked file "
+                f"{min(names)} would be overwritten; move it away"
+            )
+
     def _current_branch(self) -> str:
         name = self.git("symbolic-ref", "-q", "HEAD", must_succeed=False).stdout.strip()
         return name[len("refs/heads/") :]

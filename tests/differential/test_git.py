@@ -93,6 +93,7 @@ def run(machine, checkout, case):
 @generated(6)
 @given(updates())
 @example(Example("git", {"version": "next"}, "in the way"))
+@example(Example("git", {"version": "next", "force": True}, "in the way"))
 @example(Example("git", {"version": "HEAD"}, "other branch"))
 def test_git_agrees(machine, checkout, case):
     run(machine, checkout, case)

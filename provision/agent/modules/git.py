@@ -28,7 +28,8 @@ SPEC = Spec(
         Param("clone", "Clone if there is no repository.", type="bool", default=True),
         Param(
             "force",
-            "Discard local modifications, and overwrite untracked files that are in the way.",
+            "Discard local modifications. Untracked files in the way are overwritten, except by "
+            "the first checkout of a branch.",
             type="bool",
             default=False,
         ),
@@ -153,6 +154,8 @@ def _update(
     if args["verify_commit"]:
         repository.verify(target.revision if target else "HEAD")
     force = args["force"] or unfinished
+    if target and not unfinished:
+        repository.refuse_untracked(target)
     if target:
         repository.switch(force, target)
     if modified:
