@@ -62,6 +62,24 @@ def _conflicts(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`consul_kv`",
+    "`acquire` and `release` also work if the key already has the value. Ansible then reports "
+    "success, and leaves the lock as it is.",
+    _key({"state": "acquire", "session": "mine", "value": "1"}),
+)
+def _locks_without_a_new_value(example, ours, theirs):
+    args, key = example.args, example.args.get("key")
+    if args.get("state") not in ("acquire", "release") or key not in ours.before:
+        return theirs
+    if theirs.first.failed or theirs.first.state != ours.before or not converges(ours):
+        return theirs
+    value, flags, holder = ours.before[key]
+    new_holder = args["session"] if args["state"] == "acquire" else None
+    expected = {**ours.before, key: (value, int(args.get("flags", flags)), new_holder)}
+    return ours if holder != new_holder and ours.first.state == expected else theirs
+
+
+@ALLOWANCES.add(
+    "`consul_kv`",
     "A write keeps the key's flags unless `flags` is set, and other `flags` alone are a change. "
     "Ansible resets omitted flags to 0, and ignores `flags` if the value is the same.",
     _key({"value": "2"}, flags=7),

@@ -119,6 +119,8 @@ def _container(container):
     short_id = container["Id"][:12]
     settings = {**container["Config"], **container["HostConfig"], "Image": container["Image"]}
     settings["Status"] = container["State"]["Status"]
+    # The Engine fills this in when it starts a container that was created without host settings.
+    settings["Runtime"] = settings.get("Runtime") or "runc"
     if settings["Hostname"] == short_id:
         del settings["Hostname"]
     # The API ignores these unless a client attaches.
