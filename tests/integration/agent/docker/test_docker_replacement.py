@@ -139,7 +139,7 @@ def test_labels_that_an_earlier_release_joined_do_not_empty_a_volume(module, she
     volume = {"name": "kept-db", "recreate": "options-changed"}
     kept = module("docker_volume", labels="app=shop tier=db", **volume)
     assert not kept["changed"]
-    assert "joined" in kept["warnings"][0]
+    assert "was kept" in kept["warnings"][0]
     assert module("docker_volume", labels="app=shop tier=web", **volume)["changed"]
 
 
