@@ -173,7 +173,7 @@ def validate_arguments(
     try:
         spec.validate(merged, is_template=is_template)
     except ArgumentError as error:
-        if reference.accepting(spec, merged, error, catalog) is not None:
+        if reference.find_accepting(spec, merged, error, catalog) is not None:
             return
         param_at = _param_location(spec, args, error.param) or at
         hint = reference.hint_for(spec, error, catalog)

@@ -17,7 +17,7 @@ from provision.templating import is_template
 from provision.templating.plugins import PLUGINS
 
 _ACTIONS = ("package", "template")
-"""Actions that only pass work to a module. Others change the run, which Ansible's cannot do."""
+"""Actions that only call a module. Ansible's versions of the others cannot change this run."""
 
 
 def find(spec: Spec, catalog: Catalog) -> ForeignSpec | None:
@@ -28,7 +28,7 @@ def find(spec: Spec, catalog: Catalog) -> ForeignSpec | None:
     return None if other is None or other.refusal else other
 
 
-def accepting(
+def find_accepting(
     spec: Spec, args: Mapping[str, Any], error: ArgumentError, catalog: Catalog
 ) -> ForeignSpec | None:
     """Return Ansible's module if it documents the arguments that provision's has refused.

@@ -189,7 +189,7 @@ def with_lowercase_booleans(options: Optional[Mapping[str, str]]) -> Dict[str, s
     }
 
 
-def as_meant(stored: Optional[Mapping[str, str]], requested: Mapping[str, str]) -> Dict[str, str]:
+def respell(stored: Optional[Mapping[str, str]], requested: Mapping[str, str]) -> Dict[str, str]:
     """Return labels or options with the requested value wherever only an old spelling differs.
 
     Releases up to 0.3 wrote ``true`` as True, kept quotes, and read ``a=1 b=2`` as one entry.
@@ -197,7 +197,7 @@ def as_meant(stored: Optional[Mapping[str, str]], requested: Mapping[str, str]) 
     values = dict(stored or {})
     readings = [with_lowercase_booleans(values)]
     entries = [f"{name}={value}" for name, value in values.items()]
-    # An open quote continues after a comma.
+    # An open quote joins two entries. The limit keeps the number of pairs small.
     for text in [*entries, *map(",".join, itertools.permutations(entries[:20], 2))]:
         with contextlib.suppress(ValueError):
             readings.append(to_dict(text))

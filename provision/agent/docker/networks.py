@@ -6,8 +6,8 @@ import ipaddress
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
 from provision.agent.docker.connection import (
-    as_meant,
     option_values,
+    respell,
     text_values,
     with_lowercase_booleans,
 )
@@ -165,7 +165,7 @@ def differences(network: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
             requested,
         )
     labels = text_values(args["labels"])
-    current_labels = as_meant(network.get("Labels"), labels)
+    current_labels = respell(network.get("Labels"), labels)
     pairs["labels"] = ({key: current_labels.get(key) for key in labels}, labels)
     changes = {
         param: (value, requested)

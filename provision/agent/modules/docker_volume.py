@@ -7,7 +7,7 @@ from typing import Any, Dict, Mapping, Optional, Tuple
 from provision.agent.docker.connection import (
     COLLECTION,
     CONNECTION,
-    as_meant,
+    respell,
     text_values,
     with_engine,
 )
@@ -70,8 +70,8 @@ def _present(
         changed["exists"] = (False, True)
     else:
         differing = _differences(volume, task.args)
-        meant = _as_meant(volume, task.args) if differing else volume
-        if recreate != "always" and differing and not _differences(meant, task.args):
+        respelled = _respell_volume(volume, task.args) if differing else volume
+        if recreate != "always" and differing and not _differences(respelled, task.args):
             warnings.append(
                 f"volume {volume['Name']} was kept, although an earlier release spelled its "
                 f"{' and '.join(differing)} differently"
@@ -143,11 +143,11 @@ def _differences(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str
     return differences
 
 
-def _as_meant(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Any]:
+def _respell_volume(volume: Mapping[str, Any], args: Mapping[str, Any]) -> Dict[str, Any]:
     return dict(
         volume,
-        Options=as_meant(volume.get("Options"), args["driver_options"]),
-        Labels=as_meant(volume.get("Labels"), args["labels"]),
+        Options=respell(volume.get("Options"), args["driver_options"]),
+        Labels=respell(volume.get("Labels"), args["labels"]),
     )
 
 

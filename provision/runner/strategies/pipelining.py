@@ -109,7 +109,7 @@ class PipeliningExecutor(TaskExecutor):
     def _send_items(
         self, items: list[Item]
     ) -> Iterator[tuple[TaskContext | None, Future[Reply] | None]]:
-        """Yield the call of each item. From one that needs Ansible's module on, send none."""
+        """Send and yield each item's call. Stop sending when an item needs Ansible's module."""
         is_sending = True
         for item in items:
             context = reply = None

@@ -102,7 +102,7 @@ def _validate(task: Task, spec: Spec, given: dict[str, Any], play: PlayState) ->
     try:
         return Arguments(spec, {**extra_args, **spec.validate(arguments)}, given)
     except ArgumentError as error:
-        if (other := reference.accepting(spec, given, error, catalog)) is not None:
+        if (other := reference.find_accepting(spec, given, error, catalog)) is not None:
             return Arguments(other, given, given)
         at = location_of(task.args.get(error.param)) if isinstance(task.args, dict) else None
         message = error.message.removeprefix(f"{spec.name}: ")
