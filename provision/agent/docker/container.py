@@ -245,6 +245,8 @@ class Container:
         self._engine.post("/containers/create", request, query)
         for entry in requested:
             connect(self._engine, entry["name"], name, endpoint_settings(entry))
+        if self._allows_no_other_networks():
+            self._disconnect_others(self._engine.get(f"/containers/{segment(name)}/json"))
 
     def _converge_networks(self, container: Mapping[str, Any]) -> None:
         connected = container["NetworkSettings"]["Networks"] or {}
@@ -258,20 +260,20 @@ class Container:
             self._record(f"Connected to network {entry['name']}")
             if not self._task.check:
                 self._reconnect(container["Id"], entry, current)
+        if self._allows_no_other_networks():
+            self._disconnect_others(container)
 
-        if (
-            self._args["networks"] is not None
-            and comparison(self._args, "networks", True) == STRICT
-        ):
-            self._disconnect_others(connected)
+    def _allows_no_other_networks(self) -> bool:
+        is_strict = comparison(self._args, "networks", True) == STRICT
+        return is_strict and self._args["networks"] is not None
 
-    def _disconnect_others(self, connected: Mapping[str, Any]) -> None:
+    def _disconnect_others(self, container: Mapping[str, Any]) -> None:
         requested = {entry["name"] for entry in self._args["networks"]}
-        for name in sorted(set(connected) - requested):
+        for name in sorted(set(container["NetworkSettings"]["Networks"] or ()) - requested):
             self._changes[f"networks.{name}"] = (True, False)
             self._record(f"Disconnected from network {name}")
             if not self._task.check:
-                disconnect(self._engine, name, self._args["name"])
+                disconnect(self._engine, name, container["Id"])
 
     def _reconnect(
         self, container: str, entry: Mapping[str, Any], current: Optional[Mapping[str, Any]]

@@ -172,14 +172,14 @@ def _without_cap_prefix(name: str) -> str:
 
 
 def _binds(param: str, value: List[str]) -> List[str]:
-    """Return the volumes that have a source, without the default mode, which Ansible adds."""
+    """Return the volumes that have a source, each with its mode, as Ansible compares them."""
     binds = []
     for entry in value:
-        source, colon, rest = re.sub(r"^([^:]*:[^:]*):rw$", r"\1", entry).partition(":")
+        source, colon, rest = entry.partition(":")
         if colon:
             is_relative = source.startswith((".", "~"))
             source = os.path.abspath(os.path.expanduser(source)) if is_relative else source
-            binds.append(f"{source}:{rest}")
+            binds.append(f"{source}:{rest}" if ":" in rest else f"{source}:{rest}:rw")
     return sorted(binds)
 
 

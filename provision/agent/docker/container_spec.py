@@ -89,8 +89,6 @@ def differences(
         for step in setting.path:
             current = (current or {}).get(step)
         current = setting.decode(current) if current else current
-        if setting.param == "restart_policy":
-            current = current or "no"
         if setting.param in ("log_options", "sysctls", "storage_opts"):
             current, requested = map(with_lowercase_booleans, (current, requested))
         if not requested and setting.param in _FROM_IMAGE and not _has_entrypoint(setting, args):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -126,7 +125,6 @@ def _container(container):
     # The API ignores these unless a client attaches.
     for key in ("AttachStdin", "AttachStdout", "AttachStderr", "StdinOnce"):
         del settings[key]
-    settings["Binds"] = [re.sub(":rw$", "", bind) for bind in settings["Binds"] or ()]
     for key in ("CapAdd", "CapDrop"):
         settings[key] = [name.upper().removeprefix("CAP_") for name in settings[key] or ()]
     for key in ("Env", "Binds", "CapAdd", "CapDrop", "ExtraHosts", "Ulimits", "GroupAdd"):

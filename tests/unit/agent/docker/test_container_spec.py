@@ -66,7 +66,7 @@ ALL = {
 def test_a_new_container_matches_its_arguments():
     assert differences(inspected(**ALL), arguments(**ALL), {}) == {}
     assert differences(inspected(**ALL), arguments(), {}) == {}
-    assert differences(inspected(), arguments(privileged=False, restart_policy="no"), {}) == {}
+    assert differences(inspected(), arguments(privileged=False), {}) == {}
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_each_difference_is_found(requested, changed):
 def test_anonymous_volumes_are_not_bind_mounts():
     config = body(arguments(volumes=["/anonymous", "a:/a"]))
     assert config["Volumes"] == {"/anonymous": {}}
-    assert config["HostConfig"]["Binds"] == ["a:/a"]
+    assert config["HostConfig"]["Binds"] == ["a:/a:rw"]
 
 
 @pytest.mark.parametrize(
