@@ -46,14 +46,14 @@ SPEC = Spec(
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     if not task.args["volume_name"]:
         raise task.fail("volume_name is empty; check the variable that it comes from")
-    for param in ("labels", "driver_options"):
-        task.args[param] = text_values(task.args[param], param)
+    task.args["labels"] = text_values(task.args["labels"])
     path = f"/volumes/{segment(task.args['volume_name'])}"
     volume = engine.find(path)
     if task.args["state"] == "absent":
         if volume and not task.check:
             engine.delete(path)
         return _result(task, {"exists": (True, False)} if volume else {}, None)
+    task.args["driver_options"] = text_values(task.args["driver_options"], "driver_options")
     return _present(task, engine, path, volume)
 
 

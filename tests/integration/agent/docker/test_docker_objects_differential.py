@@ -105,6 +105,13 @@ def volume_values(result):
 
 @generated(6)
 @given(VOLUMES)
+@example(
+    Example(
+        "docker_volume",
+        {"name": "df-data", "state": "absent", "driver_options": {"o": True}},
+        ["docker volume create df-data"],
+    )
+)
 def test_docker_volume(machine, world, task):
     compare(machine, world, task, volume_values, DIFFERENCES)
 
@@ -276,6 +283,8 @@ MOUNT = {"target": "/m", "source": "df-data"}
 @example(existing_container({}, {"volumes": ["/c"]}))
 @example(existing_container({"mounts": [{**MOUNT, "read_only": True}]}, {"mounts": [MOUNT]}))
 @example(existing_container({"groups": [1, 2]}, {"groups": [2, 1], "comparisons": {"*": "strict"}}))
+@example(existing_container({}, {"restart_policy": "no"}))
+@example(existing_container({}, {"networks": [], "comparisons": {"*": "strict"}, "recreate": True}))
 def test_docker_container(machine, world_with_networks, task):
     compare(machine, world_with_networks, task, known=DIFFERENCES)
 
