@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import struct
 
+import hypothesis
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -79,8 +80,13 @@ def sysctl(draw):
     return Example("sysctl", args, draw(_file_states(file(draw(texts(lines)), 0o640))))
 
 
+LINKED = {"parts/a": file(b"a\n"), "real": file(b"a\n", 0o640), "f": link("real")}
+
+
 @generated(40)
 @given(assemble())
+@hypothesis.example(Example("assemble", {"src": "parts", "dest": "f"}, LINKED))
+@hypothesis.example(Example("assemble", {"src": "parts", "dest": "f", "mode": "g+w"}, LINKED))
 def test_assemble_agrees(machine, world, example):
     check(machine, world, example)
 

@@ -51,8 +51,19 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if os.path.isdir(dest):
         raise task.fail(f"{dest} is a directory, not a file", dest=dest)
     task.args = dict(args, force=True)
-    result = copy.put(task, dest, sha1(content), content, src)
-    return dict({"msg": "OK"}, **result)
+    path = os.path.realpath(dest) if _is_current_link(task, dest, content) else dest
+    result = copy.put(task, path, sha1(content), content, src)
+    return {"msg": "OK", **result, "dest": dest}
+
+
+def _is_current_link(task: ModuleTask, dest: str, content: bytes) -> bool:
+    """Return whether dest is a link whose target needs no change. Other links are replaced."""
+    return (
+        os.path.islink(dest)
+        and os.path.isfile(dest)
+        and files.read_bytes(dest) == content
+        and not permissions.apply(dest, task.args, check=True).changed
+    )
 
 
 def fragment_names(names: Iterable[str], pattern: Optional[str], no_hidden: bool) -> List[str]:
