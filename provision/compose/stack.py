@@ -109,8 +109,6 @@ def _network(stack: str, key: str, networks: Section) -> dict[str, Any]:
 
 
 def _ipam(section: Section) -> dict[str, Any] | None:
-    if "ipam" not in section:
-        return None
     ipam = section.section("ipam")
     ipam.allow_only(("driver", "config", "options"))
     subnets = []
@@ -124,11 +122,12 @@ def _ipam(section: Section) -> dict[str, Any] | None:
                 AuxiliaryAddresses=subnet.labels("aux_addresses") or None,
             )
         )
-    return without_none(
-        Driver=ipam.text("driver") or "default",
+    settings = without_none(
+        Driver=ipam.text("driver") or None,
         Config=subnets or None,
         Options=ipam.labels("options") or None,
     )
+    return {"Driver": "default", **settings} if settings else None
 
 
 def _stored_objects(names: Names, kind: str) -> list[dict[str, Any]]:

@@ -72,6 +72,7 @@ def normalized(client, paths, folder):
 @example(Files(({"extra_hosts": ["db:10.0.0.1", "db:::1"], "stop_grace_period": ".5s"},)))
 @example(Files(({"command": 'sh -c "echo \\$$A" # comment'},), encoding="utf-16"))
 @example(Files(({"stop_grace_period": "${UNSET:-10}"},)))
+@example(Files(({"networks": ["front"]},), ({"networks": {"front": {"ipam": {}}}},)))
 def test_one_file_agrees(compare, files):
     compare(files)
 
