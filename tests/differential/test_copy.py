@@ -146,6 +146,8 @@ def pinned(module, args, **state):
 @generated(50)
 @given(case=remote_files | remote_folders)
 @pinned("copy", {"remote_src": True}, f=file(b"keeps its time"))
+@pinned("copy", {"remote_src": True, "follow": True}, f=file(mode=0o755), new=link("nothing"))
+@pinned("copy", {"remote_src": True, "src": "@/d/", "directory_mode": "rw-"}, **{"d/f": file()})
 def test_copies_on_the_node_agree(machine, tmp_path, case):
     agree(machine, tmp_path, case)
 

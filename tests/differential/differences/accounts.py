@@ -64,6 +64,13 @@ def _lines(state: State, path: str) -> list[str]:
     return re.split(r"\r?\n", entry[-1].rstrip("\r\n")) if entry[-1].strip("\r\n") else []
 
 
+def _lacks_last_line_end(state: State, path: str) -> bool:
+    entry = state.get(path, ["file", ""])
+    if entry[0] == "link":
+        return _lacks_last_line_end(state, entry[-1])
+    return entry[-1][-1:] not in ("", "\n")
+
+
 def _changing(step: Step, change: Callable[[str, Any], Any]) -> Step:
     return replace(step, state={path: change(path, value) for path, value in step.state.items()})
 
@@ -202,6 +209,7 @@ def _copes_with_keys(example: Example, ours: Run, theirs: Run) -> bool:
     only_comments = example.args.get("exclusive") and any(line[:1] in ("", "#") for line in before)
     return bool(
         crashed
+        or (_lacks_last_line_end(ours.before, _keys_file(example)) and theirs.second.changed)
         or _has_duplicates(before)
         or (_has_duplicates(_requested(example).splitlines()) and theirs.second.changed)
         or (only_comments and not ours.first.changed)
@@ -275,16 +283,23 @@ def _blur_backups(example: Example, name: str, step: Step) -> Step:
     return replace(step, state=step.state | {"backups": words})
 
 
+def _listed(example: Example, state: State) -> list[str]:
+    """Return the table's lines. Debian's crontab shows a carriage return as backslash and r."""
+    if _table(example) == CRONTAB and CRONTAB in state:
+        state = {CRONTAB: file(state[CRONTAB][-1].replace("\r", "\\r"))}
+    return _lines(state, _table(example))
+
+
 def _copes_with_table(example: Example, ours: Run, theirs: Run) -> bool:
     if example.module != "cron":
         return False
     args = example.args
-    before, after = (
-        [line.removesuffix("\\r") for line in _lines(state, _table(example))]
-        for state in (ours.before, ours.first.state)
-    )
+    before, after = (_listed(example, state) for state in (ours.before, ours.first.state))
     text = "".join(line + "\n" for line in before)
-    if not re.search(r"\x0c|^#Ansible: .*\n(#Ansible: |\n*\Z)|^\S+ = ", text, re.MULTILINE):
+    is_odd = re.search(r"\x0c|^#Ansible: .*\n(#Ansible: |\n*\Z)|^\S+ = ", text, re.MULTILINE)
+    if not is_odd and not (
+        theirs.first.failed and _lacks_last_line_end(ours.before, _table(example))
+    ):
         return False
     if ours.first.failed:
         return theirs.first.failed and _table_is_kept(example, ours)
@@ -391,8 +406,9 @@ _RULES = (
     ),
     Rule(
         "`authorized_key`",
-        "Keys that occur twice, other encodings and a missing home directory are handled in one "
-        "run. Ansible fails, overlooks a duplicate, or reports a change in every run.",
+        "Keys that occur twice, other encodings, a last line without a line end and a missing "
+        "home directory are handled in one run. Ansible fails, overlooks a duplicate, appends the "
+        "key to that line, or reports a change in every run.",
         _key_example(with_keys(f"no-pty {KEY_A} ann\n{KEY_A} ann\n")),
         _copes_with_keys,
     ),
@@ -430,7 +446,7 @@ _RULES = (
         "`cron`",
         "Tables that were edited by hand are read as cron reads them: `NAME = value` is a "
         "variable, a form feed ends no line, and a name whose job was deleted does not hide the "
-        "next job. Ansible adds duplicates or damages such lines.",
+        "next job. Ansible adds duplicates, damages such lines, or fails.",
         _job_example("#Ansible: other\n"),
         _copes_with_table,
     ),

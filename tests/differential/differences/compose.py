@@ -44,7 +44,8 @@ def _name(setting):
 def _accepts_more(files, ours, theirs):
     if ours.path != REFUSED or ours.value:
         return False
-    is_overridden = len(files.services) > 1 and re.search("duration|size|EOF found", theirs.value)
+    wrong_value = "duration|size|EOF found|(delay|window) must be a string"
+    is_overridden = len(files.services) > 1 and re.search(wrong_value, theirs.value)
     return is_overridden or any(
         re.search(message, theirs.value) and re.search(content, repr(files))
         for message, content in _ONLY_DOCKER_REFUSES.items()

@@ -62,16 +62,19 @@ def _conflicts(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`consul_kv`",
-    "`acquire` and `release` also work if the key already has the value. Ansible then reports "
-    "success, and leaves the lock as it is.",
+    "`acquire` and `release` also work if the key already has the value, and fail as for any other "
+    "value. Ansible then reports success, and leaves the lock as it is.",
     _key({"state": "acquire", "session": "mine", "value": "1"}),
 )
 def _locks_without_a_new_value(example, ours, theirs):
     args, key = example.args, example.args.get("key")
     if args.get("state") not in ("acquire", "release") or key not in ours.before:
         return theirs
-    if theirs.first.failed or theirs.first.state != ours.before or not converges(ours):
+    if theirs.first.failed or theirs.first.state != ours.before:
         return theirs
+    if not converges(ours):
+        is_invalid = "cas" in args or args["session"] == "unknown"
+        return ours if is_invalid and refused(ours) else theirs
     value, flags, holder = ours.before[key]
     new_holder = args["session"] if args["state"] == "acquire" else None
     expected = {**ours.before, key: (value, int(args.get("flags", flags)), new_holder)}
@@ -175,7 +178,7 @@ def _datacenters(example, ours, theirs):
 @ALLOWANCES.add(
     "`consul`",
     "A registration keeps the port, address, tags, metadata and weights that the task omits, and "
-    "stores `notes` with a service's check. Ansible drops them.",
+    "stores `notes` and `timeout` with any check. Ansible drops them.",
     Example(
         "consul",
         {"service_name": "web", "tags": ["a"]},
@@ -191,6 +194,8 @@ def _omitted_settings(example, ours, theirs):
     def is_kept(key, our, their):
         if key[1] == "Notes":
             return our == args.get("notes")
+        if key[1] == "Timeout" and "timeout" in args:
+            return our == int(args["timeout"].removesuffix("s")) * 10**9
         is_omitted = key[0] == args["service_name"] and params.get(key[1]) not in args
         return is_omitted and our == ours.before.get(key)
 
@@ -236,13 +241,14 @@ def _sessions(example, ours, theirs):
         is_new = session not in ours.before or theirs.first.state.count(session) > 1
         return (*session[:4], args.get("checks", ["serfHealth"])) if is_new else session
 
+    def distinct(sessions):
+        return [entry for number, entry in enumerate(sessions) if entry not in sessions[:number]]
+
     def adjust(our, their):
         sessions = sorted(map(with_default_checks, their.state))
-        distinct = [
-            entry for number, entry in enumerate(sessions) if entry not in sessions[:number]
-        ]
-        if "name" in args and distinct == our.state and their.changed:
-            return replace(their, state=distinct)
+        is_reused = our.state in (distinct(sessions), distinct(their.state))
+        if "name" in args and is_reused and their.changed:
+            return replace(their, state=our.state)
         return replace(their, state=sessions) if sessions == our.state else their
 
     return each_step(ours, theirs, adjust)

@@ -65,17 +65,18 @@ def _has_attributes(state, args):
     entry = state[state["f"].content] if state["f"].kind == "link" else state["f"]
     if "owner" in args:
         return entry.owner == (int(args["owner"]), int(args["group"]))
-    return entry.mode in {"0600": (0o600,), "u+x,o-r": (0o740, 0o700)}[args["mode"]]
+    modes = {"0600": (0o600,), "u+x,o-r": (0o740, 0o700), "g+w": (0o660,)}
+    return entry.mode in modes[args["mode"]]
 
 
 def _needless_folder(example, ours, theirs):
     created = [entry for name, entry in theirs.second.state.items() if name not in theirs.before]
-    return (
-        example.module != "assemble"
-        and {entry.kind for entry in created} == {"folder"}
-        and _is_untouched(ours)
-        and (ours.first.failed, ours.first.changed) == (theirs.first.failed, False)
-    )
+    kinds = {entry.kind for entry in created}
+    if example.module == "assemble" or not _is_untouched(ours) or ours.first.changed:
+        return False
+    if "FileNotFoundError" in theirs.first.result.get("msg", "") and "mode" in example.args:
+        return kinds <= {"folder"} and not ours.first.failed
+    return kinds == {"folder"} and ours.first.failed == theirs.first.failed
 
 
 def _whole_lines(example, ours, theirs):
@@ -115,7 +116,8 @@ def _more_patterns(example, ours, theirs):
         is_special = "|" in bounds or args.get("before", "").startswith("(?")
     else:
         is_for_text = re.search(r"\(\?u\)|\\u", anchor + args.get("regexp", ""))
-        is_special = theirs.check.failed and bool(anchor == "(" or is_for_text)
+        is_for_new_file = "(?m)" in anchor and not ours.before
+        is_special = theirs.check.failed and bool(anchor == "(" or is_for_text or is_for_new_file)
     return is_special and "regular expression" not in ours.first.result.get("msg", "")
 
 
@@ -179,7 +181,7 @@ def _sets_only_its_option(example, ours, theirs):
         not ours.first.failed
         and (_converges(ours) or "section_has_values" in args)
         and others[0] == others[1]
-        and values <= {line.partition(b"=")[2].strip().decode() for line in active}
+        and values <= {line.partition(b"=")[2].strip().decode(errors="replace") for line in active}
     )
 
 
@@ -199,11 +201,12 @@ def _no_value(example, ours, theirs):
 
 def _other_encoding(example, ours, theirs):
     foreign = {line for line in _lines(ours.before) if b"\xe9" in line}
-    return (
-        example.module == "ini_file"
-        and "UnicodeDecodeError" in theirs.first.result.get("msg", "")
-        and (not foreign & _lost(ours) or "option" not in example.args)
-    )
+    message = theirs.first.result.get("msg", "")
+    if example.module != "ini_file" or "UnicodeDecodeError" not in message:
+        return False
+    if "option" not in example.args:
+        return True
+    return foreign & _lost(ours) <= set(_option_lines(example, ours.before, b"[#;]?"))
 
 
 def _no_section_or_option(example, ours, theirs):
@@ -328,9 +331,9 @@ DIFFERENCES = (
         _missing_in_check_mode,
     ),
     Difference(
-        "`lineinfile`, `blockinfile`, `replace`, `ini_file`",
-        "If `path` is a link, `mode` and `owner` apply to the file that is edited; Ansible leaves "
-        "that file as it is, so a secret can stay readable.",
+        "`lineinfile`, `blockinfile`, `replace`, `ini_file`, `assemble`",
+        "If `path` is a link, `mode` and `owner` apply to the file that has the content; Ansible "
+        "leaves that file as it is, so a secret can stay readable.",
         Example(
             "lineinfile",
             {"path": "f", "line": "a", "mode": "0600"},
@@ -341,7 +344,7 @@ DIFFERENCES = (
     Difference(
         "`lineinfile`, `blockinfile`, `ini_file`",
         "A missing folder is created only together with the file; Ansible also creates it if there "
-        "is nothing to write.",
+        "is nothing to write, and fails to apply a symbolic `mode` to the missing file.",
         Example("ini_file", {"path": "new/f", "section": "a", "state": "absent"}),
         _needless_folder,
     ),
@@ -356,8 +359,9 @@ DIFFERENCES = (
     Difference(
         "`lineinfile`, `blockinfile`, `replace`",
         r"Some patterns with an evident meaning work only in provision: `(?u)` and `\u00e9`, "
-        r"`insertafter: BOF` for a block, and `a\|b` or flags in `after` and `before`. An invalid "
-        "`insertafter` or `insertbefore` fails only if it is needed.",
+        r"`insertafter: BOF` for a block, `(?m)` for a block in a new file, and `a\|b` or flags in "
+        "`after` and `before`. An invalid `insertafter` or `insertbefore` fails only if it is "
+        "needed.",
         Example("lineinfile", {"path": "f", "line": "a", "regexp": r"(?u)\w"}, {"f": file()}),
         _more_patterns,
     ),

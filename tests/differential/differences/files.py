@@ -151,7 +151,8 @@ def _written(example, ours):
     dest = _name(example, "dest")
     if _kind(ours.first.state, _resolve(ours.first.state, dest)) == "folder":
         dest += "/" + posixpath.basename(_name(example, "src"))
-    return _resolve(ours.before, dest, follow=example.args.get("follow", False))
+    follows = example.args.get("follow") and _resolve(ours.before, dest) in ours.first.state
+    return _resolve(ours.before, dest, follow=follows)
 
 
 def _copies_a_folder(example, ours):
@@ -247,6 +248,8 @@ def _copies_each_entry(example, ours, theirs):
         is_empty = len(expected) == 1 and not theirs.first.changed
         return is_empty and _succeeds(ours) and _kind(after, *expected) == "folder"
     replaces = args.get("force", True)
+    if _refuses(ours, f"mode {args.get('directory_mode')!r} is"):
+        return True
     if _refuses(ours):
         return any(
             _kind(before, name) not in (None, entry.kind) and (replaces or entry.kind == "folder")
@@ -298,6 +301,19 @@ def _skips_only_the_file(example, ours, theirs):
     errors = str(theirs.first.result["skipped_paths"])
     paths = [path for path in theirs.first.returned if path.startswith("@")]
     return "Failed to read" in errors and all(path in ours.first.returned for path in paths)
+
+
+def _counts_depth_from_the_path(example, ours, theirs):
+    args = example.args
+    if not args.get("depth") or ours.first.failed or "/./" not in str(args["paths"]):
+        return False
+    our, their = ({p for p in run.first.returned if p.startswith("@")} for run in (ours, theirs))
+    roots = args["paths"].split(",") if isinstance(args["paths"], str) else args["paths"]
+    return our <= their and not any(
+        path.startswith(root) and path.removeprefix(root).count("/") < args["depth"]
+        for path in their - our
+        for root in (posixpath.normpath(text) + "/" for text in roots)
+    )
 
 
 def _describes_more(example, ours, theirs):
@@ -426,10 +442,11 @@ DIFFERENCES = (
     ),
     Difference(
         "`copy` of a folder",
-        "An empty folder is copied too. With `remote_src`, `force`, `owner` and `local_follow` "
-        "(on by default, for links to files) apply to each copied entry, and entries of different "
-        "types under one name fail the task before any change. Ansible ignores such entries, "
-        "skips the whole folder without `force`, and changes the owner of everything in `dest`.",
+        "An empty folder is copied too. With `remote_src`, `force`, `owner`, `directory_mode` and "
+        "`local_follow` (on by default, for links to files) apply to each copied entry, and "
+        "entries of different types under one name fail the task before any change. Ansible "
+        "ignores such entries, skips the whole folder without `force`, and changes the owner of "
+        "everything in `dest`.",
         Example(
             "copy",
             {**_ON_NODE, "src": "@/d/", "dest": "@/e", "force": False},
@@ -461,6 +478,12 @@ DIFFERENCES = (
         "search path, so its result depends on the order of the files.",
         Example("find", {"paths": "@/", "contains": "x"}, {"f": file(b"\xff")}),
         _skips_only_the_file,
+    ),
+    Difference(
+        "`find`",
+        "`depth` counts from the search path. Ansible goes one level deeper for each `./` in it.",
+        Example("find", {"paths": "@/./d", "recurse": True, "depth": 1}, {"d/e/f": file()}),
+        _counts_depth_from_the_path,
     ),
     Difference(
         "`stat`",

@@ -250,6 +250,13 @@ DATABASES = {"db/a": ("1", 7, None), "dbx/a": ("1", 0, None)}
 @example(Example("consul_kv", {"key": "/db", "state": "absent", "recurse": True}, DATABASES))
 @example(Example("consul_kv", {"key": "db/a", "value": "2", "recurse": True}, DATABASES))
 @example(Example("consul_kv", {"key": "db/a", "value": "2", "retrieve": False}, DATABASES))
+@example(
+    Example(
+        "consul_kv",
+        {"key": "db/a", "value": "1", "state": "acquire", "session": "mine", "cas": "current"},
+        DATABASES,
+    )
+)
 def test_consul_kv(run, case):
     run(case)
 
@@ -345,6 +352,7 @@ SERVICES = ["web", "web", "web-2"]
     )
 )
 @example(Example("consul", {"service_name": "web", "service_port": 81, "tcp": "127.0.0.1:1"}, WEB))
+@example(Example("consul", {"service_name": "web", "ttl": "1m", "timeout": "5s"}, ()))
 @given(
     updates("consul_agent_service", {"name": SERVICES, "id": SERVICES}, SERVICE)
     | updates("consul", {"service_name": SERVICES}, OLD_SERVICE, start=WEB)
@@ -381,6 +389,7 @@ SESSION = {
     | some({"state": ["absent", "info", "list"], "id": ["mine", "unknown"]}, {"name": ["other"]})
     | some({"state": ["node"], "name": [UNIT]}, {"node": [UNIT, "other"]})
 )
+@example({"name": "mine", "delay": 0})
 def test_consul_session(run, args):
     run(Example("consul_session", args))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import hypothesis
 import pytest
 from hypothesis import given
 
@@ -140,6 +141,7 @@ def test_group_agrees(agree: Agree, example: Example) -> None:
 
 @generated(50)
 @given(example=accounts_examples.authorized_keys())
+@hypothesis.example(example=key(with_keys("# team")))
 def test_authorized_key_agrees(agree: Agree, example: Example) -> None:
     agree(example)
 
