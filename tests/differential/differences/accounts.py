@@ -152,8 +152,9 @@ def _requested(example: Example) -> str:
 def _keeps_access(example: Example, ours: Run, theirs: Run) -> bool:
     if example.module != "authorized_key":
         return False
-    if ", " in example.args.get("key_options", "").rpartition('"')[2]:
-        return _refuses(ours, "key_options")
+    has_space = ", " in example.args.get("key_options", "").rpartition('"')[2]
+    if has_space and _refuses(ours, "key_options"):
+        return True
     valid = any(key in _requested(example) for key in (KEY_A, KEY_B, KEY_C))
     return bool(example.args.get("exclusive")) and not valid and _refuses(ours, "lock")
 

@@ -7,6 +7,7 @@ from tests.differential.comparison import Difference, Example
 IMAGE, OTHER_IMAGE = "df-base:1", "df-other:1"
 CONTAINER = {"name": "df-app", "image": IMAGE, "state": "present", "stop_timeout": 0}
 OMIT = ...
+_PUBLISHED = {**CONTAINER, "published_ports": ["18080:80"]}
 _NETWORK = {"name": "df-net"}
 _CONNECTED = [
     ("reference", "docker_network", _NETWORK),
@@ -100,6 +101,20 @@ def _empty_setting(example, ours, theirs):
     )
 
 
+def _default_address(example, ours, theirs):
+    old = ours.before.get("container df-app")
+    if not old or example.state[0][0] != "provision" or not _converges(ours):
+        return False
+    ports = map(str, example.args.get("published_ports", ()))
+    our, their = (run.first.state.get("container df-app", {}) for run in (ours, theirs))
+    return (
+        any(port.count(":") < 2 for port in ports)
+        and our.get("Original")
+        and not their.get("Original")
+        and all(our["PortBindings"][port] == hosts for port, hosts in their["PortBindings"].items())
+    )
+
+
 def _updates_in_place(example, ours, theirs):
     if example.module != "docker_container" or not _converges(ours) or theirs.first.failed:
         return False
@@ -172,6 +187,18 @@ DIFFERENCES = (
         "in every run.",
         existing_container({}, {"hostname": ""}),
         _empty_setting,
+    ),
+    Difference(
+        "`docker_container`",
+        "A port without an address is published on the Engine's default addresses, which can "
+        "include IPv6. Ansible uses 0.0.0.0, and recreates a container of provision once for that. "
+        "Set `default_host_ip` to choose.",
+        Example(
+            "docker_container",
+            _PUBLISHED,
+            [("provision", "docker_container", _PUBLISHED)],
+        ),
+        _default_address,
     ),
     Difference(
         "`docker_container`",

@@ -316,7 +316,7 @@ def _no_old_copy(example, ours, theirs):
     return (
         example.module == "known_hosts"
         and "key" not in example.args
-        and "f.old" in theirs.first.state
+        and ("f.old" in theirs.first.state or theirs.second.changed)
         and _converges(ours)
         and _lines(ours.second.state) == _lines(theirs.second.state)
     )
@@ -470,7 +470,8 @@ DIFFERENCES = (
     ),
     Difference(
         "`known_hosts`",
-        "Removing a host leaves no copy of its keys; Ansible overwrites `known_hosts.old`.",
+        "Removing a host leaves no copy of its keys. Ansible overwrites `known_hosts.old`, and "
+        "reports a change in every run if a line with a marker names the host.",
         Example(
             "known_hosts",
             {"path": "f", "name": "web", "state": "absent"},

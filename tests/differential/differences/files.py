@@ -135,6 +135,8 @@ def _changes_the_new_link(example, ours, theirs):
         path,
     )
     is_linked = is_linked or src in ("twin", path)
+    if _kind(state, src) == "link":  # a snapshot shows a hard link to it as another link
+        is_linked = is_linked or state.get(path, ())[:2] == state[src][:2]
     return (replaces_link or _kind(state, src) == "link") and _succeeds(ours) and is_linked
 
 
@@ -180,12 +182,13 @@ def _keeps_attributes(example, ours, theirs):
 
 def _keeps_the_source(example, ours, theirs):
     args, src = example.args, _resolve(ours.before, _name(example, "src"))
-    if not (
-        args.get("remote_src") and "validate" in args and _touched(theirs) & {src, "first twin"}
-    ):
+    if not args.get("remote_src") or "validate" not in args or src in _touched(ours):
         return False
-    return src not in _touched(ours) and _only_differs_in(
-        ours, theirs, {src, _written(example, ours)}
+    dest = _written(example, ours)
+    if " " in args["src"] and "failed to validate" in theirs.first.result.get("msg", ""):
+        return _succeeds(ours) and ours.first.state[dest].content == ours.before[src].content
+    return bool(_touched(theirs) & {src, "first twin"}) and _only_differs_in(
+        ours, theirs, {src, dest}
     )
 
 
@@ -401,7 +404,8 @@ DIFFERENCES = (
     Difference(
         "`file`",
         "`state: hard` replaces a symbolic link, and sets the attributes of the new link. Ansible "
-        "changes the previous target instead, and keeps a symbolic link that leads to `src`.",
+        "changes the previous target instead, keeps a symbolic link that leads to `src`, and "
+        "reports a change in every run if `src` is one.",
         Example(
             "file",
             {"path": "@/x", "src": "@/f", "state": "hard", "mode": "0640"},
@@ -427,7 +431,7 @@ DIFFERENCES = (
     Difference(
         "`copy`",
         "`validate` with `remote_src` leaves the source alone. Ansible gives it the task's mode "
-        "and owner.",
+        "and owner, and fails if its path has a space.",
         Example(
             "copy", {**_ON_NODE, "dest": "@/new", "validate": "test -f %s", "mode": "0640"}, _FILES
         ),

@@ -154,7 +154,8 @@ def _leaves_unlisted_folders(case, ours, theirs):
             0o755,
             theirs.first.state.get(name, folder()).mode,
         ):
-            if name.count("/") > 1:
+            is_restricted = ~theirs.first.state.get(name, folder()).mode & 0o700
+            if name.count("/") > 1 or is_restricted:
                 expected[name] = ours_now
         elif ours_now == before and name.count("/") == 1:
             expected[name] = before
@@ -177,6 +178,12 @@ def _compares_content(case, ours, theirs):
         is_crash = "KeyError" in message or "Unexpected error when accessing" in message
         return ours if is_crash and _has_only_members(case, ours) else None
     places = _places(case)
+    if case.kind == "zip" and not "".join(case.args.get("include", [])).isascii():
+        # The reference unpacks such a member, but does not list it or set its mode and owner.
+        our, their = ours.first.state, theirs.first.state
+        is_same = all(content(our, name) == content(their, name) for name in {*our, *their})
+        if is_same and ours.first.changed == (our != ours.before or wrote(ours)):
+            return ours
     if case.kind == "zip" and (names := theirs.first.returned["files"]):
         names = [name.encode("cp437").decode() if "├" in name else name for name in names]
         steps = [replace(step, returned={**step.returned, "files": names}) for step in theirs[2:]]
@@ -299,7 +306,8 @@ DIFFERENCES = differences(
     Promise(
         "`dest` never gets the mode or owner of the archive's `.` entry, and existing folders that "
         "the archive does not list stay as they are, so unpacking into `/` cannot lock users out. "
-        "Ansible changes `dest` and the top folders. All new folders get `owner` and `group`.",
+        "Ansible changes `dest` and the top folders. All new folders get `owner` and `group`, "
+        "and unlisted top folders get `mode` only if it gives their owner full access.",
         Unpacking("tar", _NEW, {}, {}, "dot", top_mode=0o700),
         _leaves_unlisted_folders,
     ),

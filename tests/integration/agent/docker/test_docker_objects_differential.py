@@ -382,7 +382,9 @@ IMAGE_TASKS = st.one_of(
 
 
 def image_values(result):
-    return {key: result.get(key) for key in ("tagged_images", "untagged", "deleted")}
+    values = {key: result.get(key) for key in ("untagged", "deleted")}
+    # In check mode, the reference repeats a name that the task has in two spellings.
+    return {**values, "tagged_images": list(dict.fromkeys(result.get("tagged_images") or ()))}
 
 
 @generated(5)
