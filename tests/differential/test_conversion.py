@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import datetime as dt
 import json
 
@@ -20,6 +21,7 @@ pytestmark = pytest.mark.differential
 
 GROUPS = ("mutually_exclusive", "required_together", "required_one_of")
 NAMES = ("a", "b", "c")
+NUMERIC = ("int", "float")
 
 
 def joined(pieces, max_size=5):
@@ -210,11 +212,35 @@ def test_each_type_is_converted_as_by_the_reference(reference, kind, data):
     compare(reference, single(data.draw(values), type=kind))
 
 
+def as_in_roles(option, value):
+    """Return a value as a role reads it: true is 1, and null is a value, also of an alias.
+
+    The declaration loses the defaults of null values, with which the reference refuses them.
+    """
+    if isinstance(value, list):
+        return [as_in_roles(option, item) for item in value]
+    if isinstance(value, bool) and (option.get("elements") or option.get("type")) in NUMERIC:
+        return int(value)
+    if not isinstance(value, dict) or not option.get("options"):
+        return value
+    values = dict(value)
+    for name, inner in option["options"].items():
+        for spelling in (name, *inner.get("aliases", ())):
+            if spelling in value:
+                values[name] = as_in_roles(inner, values.pop(spelling))
+        if name in values and values[name] is None:
+            inner.update(default=None, keeps_null=True)
+    return values
+
+
 @generated(200)
 @given(calls())
 @example(single(True, type="str", choices=["yes", "no"]))
 @example(single("a=1 b='x=y'", type="dict"))
 @example(single({}, type="dict", **ONE_OF))
+@example(single({"a": None, "b": 1}, type="dict", required_by={"b": ["a"]}, **ONE_OF))
+@example(single([""], type="list", elements="str", choices=["x"]))
+@example(Call(single(0, type="int", default=0, aliases=["b"]).declared, {"a": "x", "b": None}))
 @example(single({"a": True, "b": None}, type="dict", **NEEDS_B))
 def test_roles_accept_the_arguments_that_the_reference_accepts(reference, call):
     # A role has relations only inside of its options.
@@ -223,8 +249,11 @@ def test_roles_accept_the_arguments_that_the_reference_accepts(reference, call):
     if reference(call) is not None:
         assert not errors
     elif not errors:
-        args = spelled_out(call.declared, call.args, used := set())
-        assert "number" in used or reference(Call(call.declared, args)) is not None
+        declared = copy.deepcopy(call.declared)
+        args = as_in_roles(declared, call.args)
+        # For `mutually_exclusive`, null counts as not set in a role too.
+        readings = (Call(d, spelled_out(d, args, set())) for d in (declared, call.declared))
+        assert any(reference(reading) is not None for reading in readings)
 
 
 @pytest.mark.parametrize("difference", CONVERSION, ids=lambda difference: difference.subject)

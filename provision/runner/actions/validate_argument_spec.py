@@ -180,9 +180,9 @@ def _convert(kind: str, value: Any) -> Any:
 def _check_choices(name: str, choices: list[Any], value: Any) -> Iterator[str]:
     choices_text = ", ".join(str(choice) for choice in choices)
     if isinstance(value, list):
-        invalid_entries = ", ".join(str(entry) for entry in value if entry not in choices)
+        invalid_entries = [str(entry) or "''" for entry in value if entry not in choices]
         if invalid_entries:
-            yield f"'{name}' must contain only {choices_text}; got {invalid_entries}"
+            yield f"'{name}' must contain only {choices_text}; got {', '.join(invalid_entries)}"
     elif conversion.to_choice(value, choices) not in choices:
         yield f"'{name}' must be one of {choices_text}; got {value}"
 
@@ -205,7 +205,11 @@ def _check_relations(parent: Mapping[str, Any], values: Mapping[str, Any]) -> It
             yield f"'{name}' is {value}, which requires {needs}: {', '.join(missing)}"
     for name, required in (parent.get("required_by") or {}).items():
         names = [required] if isinstance(required, str) else required
-        missing = [other for other in names if values.get(other) is None]
+        missing = [
+            other
+            for other in names
+            if values.get(other) is None and parent["options"].get(other, {}).get("default") is None
+        ]
         if values.get(name) is not None and missing:
             yield f"'{name}' requires these: {', '.join(missing)}"
 

@@ -36,6 +36,7 @@ def spelled_out(declared: Mapping[str, Any], args: Mapping[str, Any], used: set[
     """Write the arguments so that the reference reads them as provision promises to.
 
     Parameters:
+        declared: an option with ``keeps_null`` keeps that value.
         used: receives the names of the differences that apply.
     """
     options = {
@@ -48,12 +49,12 @@ def spelled_out(declared: Mapping[str, Any], args: Mapping[str, Any], used: set[
     return {
         name: _spelled_out(options.get(name, {}), options.get(name, {}).get("type"), value, used)
         for name, value in args.items()
-        if value is not None
+        if value is not None or options.get(name, {}).get("keeps_null")
     }
 
 
 def _spelled_out(option: Mapping[str, Any], kind: str | None, value: Any, used: set[str]) -> Any:
-    if kind == "list":
+    if kind == "list" and value is not None:
         items = list(_items(option, value, used))
         return items or value if isinstance(value, dict) else items
     if kind in ("int", "float") and isinstance(value, bool):
