@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
 from provision.agent.docker.api_versions import CONTAINER, require_support
@@ -12,10 +11,19 @@ from provision.agent.docker.container_spec import (
     STRICT,
     body,
     check_comparisons,
+    check_image_labels,
     comparison,
     differences,
+    image_difference,
     live_body,
+    removed_limits,
     resolve_arguments,
+    with_default_swap,
+)
+from provision.agent.docker.container_waiting import (
+    wait_for_exit,
+    wait_until_healthy,
+    wait_until_removed,
 )
 from provision.agent.docker.endpoints import (
     configured_settings,
@@ -25,9 +33,8 @@ from provision.agent.docker.endpoints import (
     endpoint_settings,
 )
 from provision.agent.docker.images import find_image, pull
-from provision.agent.docker.registries import full_name, is_id
+from provision.agent.docker.registries import is_id
 from provision.agent.docker.replacement import Replacement
-from provision.agent.docker.streams import demultiplexed
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleTask
 
@@ -51,6 +58,7 @@ class Container:
         self._replacement = Replacement(engine, task.args["name"], self._delete)
         self._is_started = False
         self._actions: List[str] = []
+        self._warnings: List[str] = []
         self._changes: Dict[str, Tuple[Any, Any]] = {}
 
     def converge(self) -> Dict[str, Any]:
@@ -58,7 +66,8 @@ class Container:
         if not self._args["name"].lstrip("/"):
             raise self._task.fail("name is empty; check the variable that it comes from")
         check_comparisons(self._args)
-        body(self._args)  # refuses invalid settings before anything changes
+        if self._args["state"] != "absent":
+            body(self._args)  # refuses invalid settings before anything changes
         if self._replacement.is_unfinished():
             self._record(f"Cleaned up an interrupted recreation of container {self._args['name']}")
             if not self._task.check:
@@ -151,43 +160,28 @@ class Container:
         reference_image = image
         if self._args["image_comparison"] == "current-image":
             reference_image = self._engine.find(f"/images/{container['Image']}/json") or image
-        self._check_labels(reference_image)
+        check_image_labels(self._args, reference_image)
         self._changes.update(differences(container, self._args, reference_image))
-        self._compare_image(container, image)
+        self._changes.update(image_difference(container, self._args, image))
         if self._args["recreate"]:
             self._changes["recreate"] = (False, True)
         return bool(self._changes)
 
-    def _compare_image(self, container: Mapping[str, Any], image: Mapping[str, Any]) -> None:
-        name, current_name = self._args["image"], container["Config"]["Image"]
-        if comparison(self._args, "image", False) == IGNORE:
-            return
-        if container["Image"] != image["Id"]:
-            self._changes["image"] = (container["Image"], image["Id"])
-        elif name and not is_id(name) and not is_id(current_name):
-            name_differs = full_name(name) != full_name(current_name)
-            if name_differs and self._args["image_name_mismatch"] == "recreate":
-                self._changes["image"] = (current_name, name)
-
-    def _check_labels(self, image: Mapping[str, Any]) -> None:
-        if self._args["image_label_mismatch"] != "fail":
-            return
-        image_labels = (image.get("Config") or {}).get("Labels") or {}
-        unexpected = sorted(set(image_labels) - set(self._args["labels"] or {}))
-        if unexpected:
-            raise self._task.fail(
-                f"image {self._args['image']} has labels that the parameter labels lacks: "
-                + ", ".join(unexpected)
-            )
-
     def _update(self, container: Mapping[str, Any]) -> bool:
         """Update the container in place. Return False if it has to be recreated instead."""
-        request = live_body(self._args, self._changes)
-        if request is None:
+        if live_body(self._args, self._changes) is None:
             return False
-        self._record(f"Updated container {self._args['name']}")
-        if not self._task.check:
-            self._engine.post(self._path + "/update", request)
+        for param in removed_limits(self._changes):
+            del self._changes[param]
+            self._warnings.append(
+                f"container {self._args['name']} keeps its {param}, because Docker cannot remove "
+                "a limit from an existing container; it applies until the container is recreated"
+            )
+        request = live_body(self._args, self._changes)
+        if request:
+            self._record(f"Updated container {self._args['name']}")
+            if not self._task.check:
+                self._engine.post(self._path + "/update", with_default_swap(request, container))
         return True
 
     def _recreate(self, container: Mapping[str, Any]) -> None:
@@ -306,7 +300,8 @@ class Container:
                 return self._wait()
             self._pause(bool(container and running and container["State"].get("Paused")))
             if requested == "healthy" and not self._task.check:
-                self._wait_healthy()
+                seconds = self._args["healthy_wait_timeout"]
+                wait_until_healthy(self._engine, self._args["name"], seconds)
         return self._result(self._find())
 
     def _pause(self, paused: bool) -> None:
@@ -318,9 +313,7 @@ class Container:
         self._call("POST", "/pause" if requested else "/unpause")
 
     def _wait(self) -> Dict[str, Any]:
-        status = self._engine.waiting().post(self._path + "/wait")["StatusCode"]
-        container = self._engine.get(self._path + "/json")
-        container["Output"] = self._logs(bool(container["Config"].get("Tty")))
+        status, container = wait_for_exit(self._engine, self._args["name"])
         if self._args["output_logs"]:
             self._task.emit(container["Output"])
         if self._args["cleanup"]:
@@ -334,30 +327,6 @@ class Container:
                 **result,
             )
         return result
-
-    def _logs(self, terminal: bool) -> str:
-        data = self._engine.raw(self._path + "/logs", {"stdout": True, "stderr": True})
-        if not terminal:
-            data = demultiplexed(data)
-        return data.decode("utf-8", "surrogateescape")
-
-    def _wait_healthy(self) -> None:
-        seconds = self._args["healthy_wait_timeout"]
-        deadline = time.monotonic() + (seconds if seconds > 0 else float("inf"))
-        while True:
-            state = self._engine.get(self._path + "/json")["State"]
-            health = (state.get("Health") or {}).get("Status")
-            if health == "healthy":
-                return
-            if health is None or health == "unhealthy" or not state["Running"]:
-                last_output = ((state.get("Health") or {}).get("Log") or [{}])[-1].get("Output", "")
-                raise self._task.fail(
-                    f"container {self._args['name']} is {state['Status']}, "
-                    f"health: {health or 'no health check'}; {last_output.strip()}".rstrip("; ")
-                )
-            if time.monotonic() >= deadline:
-                raise self._task.fail(f"container {self._args['name']} did not become healthy")
-            time.sleep(0.3)
 
     def _stop(self) -> None:
         self._record(f"Stopped container {self._args['name']}")
@@ -392,11 +361,8 @@ class Container:
 
     def _wait_removed(self, identity: str) -> None:
         seconds = self._args["removal_wait_timeout"]
-        deadline = time.monotonic() + (timeout_of(self._task) if seconds is None else seconds)
-        while self._engine.find(f"/containers/{identity}/json"):
-            if time.monotonic() >= deadline:
-                raise self._task.fail(f"container {self._args['name']} is still being removed")
-            time.sleep(0.1)
+        seconds = timeout_of(self._task) if seconds is None else seconds
+        wait_until_removed(self._engine, self._args["name"], identity, seconds)
 
     def _call(self, method: str, path: str, query: Optional[Dict[str, Any]] = None) -> None:
         if not self._task.check:
@@ -411,6 +377,8 @@ class Container:
             "actions": self._actions,
             "container": container or {},
         }
+        if self._warnings:
+            result["warnings"] = self._warnings
         if self._task.diff:
             result["diff"] = {
                 "before": {key: current for key, (current, _) in self._changes.items()},

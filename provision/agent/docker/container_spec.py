@@ -8,6 +8,7 @@ from typing import Any, Dict, List, Mapping, Optional, Tuple
 from provision.agent.docker.connection import text_values, with_lowercase_booleans
 from provision.agent.docker.container_params import PARAMS
 from provision.agent.docker.container_settings import SETTINGS, Setting, port_range
+from provision.agent.docker.registries import full_name, is_id
 from provision.agent.docker.service_fields import environment, with_env_files
 from provision.agent.task import ModuleFailed
 
@@ -29,6 +30,8 @@ Changes = Dict[str, Tuple[Any, Any]]
 
 def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the arguments with ``env_file`` merged into ``env``. Raises ModuleFailed."""
+    if args["state"] == "absent":  # no setting is needed, and env_file may already be gone
+        return dict(args)
     files = [args["env_file"]] if args["env_file"] else []
     env = None if args["env"] is None else text_values(args["env"], "env")
     return dict(args, env=with_env_files("env_file", env, files))
@@ -71,6 +74,26 @@ def live_body(args: Mapping[str, Any], changed: Changes) -> Optional[Dict[str, A
     return request
 
 
+def removed_limits(changed: Changes) -> List[str]:
+    """Return the limits that change to zero, which an update takes to mean "unchanged"."""
+    return [
+        setting.param
+        for setting in SETTINGS
+        if setting.live
+        and setting.path[1] not in ("RestartPolicy", "PidsLimit")
+        and setting.param in changed
+        and not changed[setting.param][1]
+    ]
+
+
+def with_default_swap(request: Mapping[str, Any], container: Mapping[str, Any]) -> Dict[str, Any]:
+    """Return an update that also raises a default swap limit, if the new memory exceeds it."""
+    memory, swap = (container["HostConfig"].get(key) or 0 for key in ("Memory", "MemorySwap"))
+    if swap == 2 * memory and request.get("Memory", 0) > swap:
+        return {"MemorySwap": 2 * request["Memory"], **request}
+    return dict(request)
+
+
 def differences(
     container: Mapping[str, Any], args: Mapping[str, Any], image: Mapping[str, Any]
 ) -> Changes:
@@ -110,6 +133,35 @@ def differences(
     if args["published_ports"] is not None:
         _compare_ports(container, args, changes)
     return changes
+
+
+def image_difference(
+    container: Mapping[str, Any], args: Mapping[str, Any], image: Mapping[str, Any]
+) -> Changes:
+    """Return the change of the image or of its name, in the format of `differences`."""
+    name, current_name = args["image"], container["Config"]["Image"]
+    if comparison(args, "image", False) == IGNORE:
+        return {}
+    if container["Image"] != image["Id"]:
+        return {"image": (container["Image"], image["Id"])}
+    if name and not is_id(name) and not is_id(current_name):
+        name_differs = full_name(name) != full_name(current_name)
+        if name_differs and args["image_name_mismatch"] == "recreate":
+            return {"image": (current_name, name)}
+    return {}
+
+
+def check_image_labels(args: Mapping[str, Any], image: Mapping[str, Any]) -> None:
+    """Raise ModuleFailed if image_label_mismatch forbids a label of the image."""
+    if args["image_label_mismatch"] != "fail":
+        return
+    image_labels = (image.get("Config") or {}).get("Labels") or {}
+    unexpected = sorted(set(image_labels) - set(args["labels"] or {}))
+    if unexpected:
+        raise ModuleFailed(
+            f"image {args['image']} has labels that the parameter labels lacks: "
+            + ", ".join(unexpected)
+        )
 
 
 def comparison(args: Mapping[str, Any], param: str, many: bool) -> str:

@@ -112,6 +112,8 @@ def check_addresses(args: Mapping[str, Any]) -> None:
             continue
         if "/" not in subnet:
             raise ModuleFailed(f"ipam_config: the subnet {subnet} needs a length, such as /24")
+        if args["state"] == "absent":
+            continue
         for address in [*config.pop("AuxiliaryAddresses", {}).values(), *config.values()]:
             if not overlaps(address, [subnet]):
                 raise ModuleFailed(f"ipam_config: {address} is not in the subnet {subnet}")

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from tests.differential.comparison import Difference, Example
+from tests.differential.kept_container import NAME, comparison, reasons_to_keep
 
 IMAGE, OTHER_IMAGE = "df-base:1", "df-other:1"
 CONTAINER = {"name": "df-app", "image": IMAGE, "state": "present", "stop_timeout": 0}
 OMIT = ...
 _PUBLISHED = {**CONTAINER, "published_ports": ["18080:80"]}
+MOUNT = {"target": "/m", "source": "df-data"}
+STRICT = {"comparisons": {"*": "strict"}}
 _NETWORK = {"name": "df-net"}
 _CONNECTED = [
     ("reference", "docker_network", _NETWORK),
@@ -48,6 +51,8 @@ def _without_identity(state):
 
 
 def _fails_earlier(example, ours, theirs):
+    if "70000:80" in example.args.get("published_ports", ()) and not theirs.first.failed:
+        return comparison(example.args, "ports") == "ignore" and _refuses(ours, "up to 65535")
     if not (ours.first.failed and theirs.first.failed):
         return False
     # A failed task can leave an empty volume for a mount, or reattach a restored network.
@@ -73,7 +78,7 @@ def _whole_number(example, ours, theirs):
         return False
     numbers = {f"{key}={value}" for key, value in env.items() if type(value) is int}
     container = ours.first.state.get("container df-app")
-    is_compared = "ignore" not in example.args.get("comparisons", {}).values()
+    is_compared = comparison(example.args, "env") != "ignore"
     return bool(numbers) and not (container and is_compared and numbers - set(container["Env"]))
 
 
@@ -88,52 +93,71 @@ def _without_image(example, ours, theirs):
     )
 
 
+def _keeps_for(reason):
+    return lambda example, ours, theirs: reason in reasons_to_keep(example, ours, theirs)
+
+
 def _empty_setting(example, ours, theirs):
     if not any(example.args.get(name) in ("", []) for name in ("command", "hostname")):
         return False
+    if "empty" in reasons_to_keep(example, ours, theirs):
+        return True
+    repeated = theirs.second.result.get("diff", {}).get("after", {})
     return (
-        theirs.second.changed
+        (ours.check, ours.first) == (theirs.check, theirs.first)
         and _converges(ours)
-        and (
-            ours.first.state["container df-app"].get("Original")
-            or _without_identity(ours.first.state) == _without_identity(theirs.first.state)
-        )
+        and not ours.first.state.get(NAME, {}).get("Original")
+        and any(not example.args[name] for name in repeated.keys() & {"command", "hostname"})
     )
 
 
-def _default_address(example, ours, theirs):
-    old = ours.before.get("container df-app")
-    if not old or example.state[0][0] != "provision" or not _converges(ours):
-        return False
-    ports = map(str, example.args.get("published_ports", ()))
-    our, their = (run.first.state.get("container df-app", {}) for run in (ours, theirs))
-    return (
-        any(port.count(":") < 2 for port in ports)
-        and our.get("Original")
-        and not their.get("Original")
-        and all(our["PortBindings"][port] == hosts for port, hosts in their["PortBindings"].items())
-    )
-
-
-def _updates_in_place(example, ours, theirs):
-    if example.module != "docker_container" or not _converges(ours) or theirs.first.failed:
+def _strict_mount_options(example, ours, theirs):
+    if comparison(example.args, "mounts") != "strict" or not _converges(ours):
         return False
     old, our, their = (
-        state.get("container df-app", {})
-        for state in (ours.before, ours.first.state, theirs.first.state)
+        state.get(NAME, {}) for state in (ours.before, ours.first.state, theirs.first.state)
     )
-    if not (our.get("Original") and ours.check.changed):
-        return False
-    if their.get("Original"):
-        return (ours.first, ours.second) == (theirs.first, theirs.second)
-    limits = [key for key in ("NanoCpus", "PidsLimit") if our.get(key) != old.get(key)]
-    return bool(limits) and all(our.get(key) == their.get(key) for key in limits)
+    requested = {
+        mount["target"]: (bool(mount.get("read_only")), bool(mount.get("no_copy")))
+        for mount in example.args.get("mounts", ())
+    }
+    return (
+        ours.check.changed
+        and their.get("Original")
+        and not our.get("Original")
+        and _mount_flags(our) == requested != _mount_flags(old)
+        and requested.keys() == _mount_flags(old).keys()
+    )
+
+
+def _mount_flags(container):
+    return {
+        mount["Target"]: ("ReadOnly" in mount, "NoCopy" in mount.get("VolumeOptions", ()))
+        for mount in container.get("Mounts", ())
+    }
 
 
 def _keeps_connections(example, ours, theirs):
     return example.module == "docker_network" and (
         (example.args.get("state") == "absent" and _refuses(ours, "active endpoints"))
-        or _refuses(ours, "stayed connected")
+        or ("df-none" in example.args.get("connected", ()) and _refuses(ours, "stayed connected"))
+        or _reconnects_appended(example, ours, theirs)
+    )
+
+
+def _reconnects_appended(example, ours, theirs):
+    old, our, their = (
+        state.get("network df-net", {})
+        for state in (ours.before, ours.first.state, theirs.first.state)
+    )
+    return (
+        example.args.get("appends")
+        and example.args.get("connected")
+        and "Containers" in old
+        and "Containers" not in their
+        and not ours.first.failed
+        and our == {**their, "Containers": old["Containers"]}
+        and ours.second.changed == theirs.second.changed
     )
 
 
@@ -143,7 +167,11 @@ def _empty_connected(example, ours, theirs):
         and not example.args.get("appends")
         and "Containers" in ours.before.get("network df-net", {})
         and not ours.first.failed
-        and "Containers" not in ours.first.state["network df-net"]
+        and ours.check.changed
+        and ours.second.changed == bool(example.args.get("force"))
+        and "Containers" not in ours.first.state.get("network df-net", ())
+        and {**ours.first.state.get("network df-net", {}), "Containers": ["df-user"]}
+        == theirs.first.state.get("network df-net")
     )
 
 
@@ -183,8 +211,8 @@ DIFFERENCES = (
     ),
     Difference(
         "`docker_container`",
-        "An empty `command` or `hostname` stands for the default. Ansible recreates the container "
-        "in every run.",
+        "An empty `hostname` counts as omitted, and an empty `command` with an `entrypoint` means "
+        "no arguments. Ansible recreates the container in every run.",
         existing_container({}, {"hostname": ""}),
         _empty_setting,
     ),
@@ -198,19 +226,57 @@ DIFFERENCES = (
             _PUBLISHED,
             [("provision", "docker_container", _PUBLISHED)],
         ),
-        _default_address,
+        _keeps_for("default address"),
     ),
     Difference(
         "`docker_container`",
-        "Limits such as `cpus` change in place, and check mode reports it. Ansible recreates the "
-        "container for `cpus`, and its check mode misses the limits that it changes in place.",
-        existing_container({}, {"cpus": 0.5}),
-        _updates_in_place,
+        "Limits such as `cpus` change in place, a default swap limit grows with `memory` if "
+        "necessary, and check mode reports it. Ansible recreates the container for `cpus`, fails "
+        "if `memory` exceeds the swap limit, and misses changes in place in check mode.",
+        existing_container({}, {"cpus": 0.5, "memory": "32M"}),
+        _keeps_for("limit"),
+    ),
+    Difference(
+        "`docker_container`",
+        "Docker cannot remove a limit from an existing container, so `memory: 0` gives a warning "
+        "until the container is recreated. Ansible reports a change in every run, without effect.",
+        existing_container({"memory": "32M"}, {"memory": "0"}),
+        _keeps_for("zero limit"),
+    ),
+    Difference(
+        "`docker_container`",
+        "A change of `networks` connects the existing container. Ansible recreates it if the "
+        "first network changes. To leave the other networks, set `networks: strict` in "
+        "`comparisons`.",
+        Example(
+            "docker_container",
+            {**CONTAINER, "networks": [_NETWORK]},
+            ["docker network create df-net", ("reference", "docker_container", CONTAINER)],
+        ),
+        _keeps_for("first network"),
+    ),
+    Difference(
+        "`docker_container`",
+        "An omitted or ignored parameter never recreates a container. Ansible's `strict` treats "
+        "omitted `env`, `volumes` and `exposed_ports` as empty, and it recreates a container to "
+        "expose ignored `published_ports`.",
+        existing_container({"volumes": ["df-data:/a"]}, STRICT),
+        _keeps_for("not compared"),
+    ),
+    Difference(
+        "`docker_container`",
+        "With `mounts: strict` in `comparisons`, removing an option such as `read_only` from a "
+        "mount recreates the container. Ansible keeps the old option.",
+        existing_container(
+            {"mounts": [{**MOUNT, "read_only": True}]}, {"mounts": [MOUNT], **STRICT}
+        ),
+        _strict_mount_options,
     ),
     Difference(
         "`docker_network`",
         "Containers stay connected, and the task fails, if `state: absent` lacks `force` or if "
-        "`connected` names a missing container instead of them. Ansible disconnects them.",
+        "`connected` names a missing container instead of them. With `appends`, they also "
+        "stay connected to a recreated network. Ansible disconnects them.",
         Example("docker_network", {**_NETWORK, "state": "absent"}, _CONNECTED),
         _keeps_connections,
     ),

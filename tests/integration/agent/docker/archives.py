@@ -22,6 +22,7 @@ layer = io.BytesIO()
 with tarfile.open(fileobj=layer, mode="w") as tar:
     with open("/bin/busybox", "rb") as file:
         add(tar, "bin/busybox", file.read())
+    add(tar, "bin/idle", b"#!/bin/sh\nexec sleep 100000\n")
     add(tar, "mark", mark.encode(), 0o644)
     for applet in ("sh", "sleep", "httpd", "cat", "true", "env"):
         link = tarfile.TarInfo("bin/" + applet)

@@ -100,6 +100,26 @@ class EngineWorld:
         return objects
 
 
+class EngineTools:
+    """Both tools on a machine. The reference's result has a diff, which says why it acts.
+
+    docker_prune has no check mode, so it is skipped there, as both runners do.
+    """
+
+    def __init__(self, machine):
+        self._machine = machine
+
+    def provision(self, module, args, check):
+        if check and module == "docker_prune":
+            return {}
+        return self._machine.provision(module, args, check)
+
+    def reference(self, module, args, check):
+        if check and module == "docker_prune":
+            return {}
+        return self._machine.reference(module, {**args, "_ansible_diff": True}, check)
+
+
 @contextmanager
 def engine_world(machine) -> Iterator[EngineWorld]:
     """Provide a world with two images, and remove all its objects afterwards."""

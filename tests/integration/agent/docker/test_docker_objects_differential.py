@@ -11,13 +11,14 @@ from tests.differential.differences.docker import (
     CONTAINER,
     DIFFERENCES,
     IMAGE,
+    MOUNT,
     OMIT,
     OTHER_IMAGE,
     existing_container,
     without_omitted,
 )
 
-from .engine_world import EngineWorld, engine_world
+from .engine_world import EngineTools, EngineWorld, engine_world
 
 pytestmark = [pytest.mark.node, pytest.mark.differential]
 
@@ -118,6 +119,7 @@ def test_docker_volume(machine, world, task):
 
 MTU, ICC = "com.docker.network.driver.mtu", "com.docker.network.bridge.enable_icc"
 SUBNET = {"subnet": "10.94.0.0/24"}
+FOREIGN_GATEWAY = {"ipam_config": [{**SUBNET, "gateway": "10.96.0.1"}]}
 NETWORKS = tasks(
     "docker_network",
     {"name": "df-net"},
@@ -147,7 +149,7 @@ NETWORKS = tasks(
     | one_of(
         {"ipam_config": [{"subnet": "10.94.0.0/33"}]},
         {"ipam_config": [{"subnet": "10.94.0.0"}]},
-        {"ipam_config": [{**SUBNET, "gateway": "10.96.0.1"}]},
+        FOREIGN_GATEWAY,
         {"driver_options": {MTU: "large"}},
         {"connected": ["df-none"]},
         {"driver": "host"},
@@ -158,6 +160,7 @@ NETWORKS = tasks(
 
 @generated(3)
 @given(NETWORKS)
+@example(Example("docker_network", {"name": "df-net", "state": "absent", **FOREIGN_GATEWAY}))
 def test_docker_network(machine, world, task):
     compare(machine, world, task, known=DIFFERENCES)
 
@@ -166,7 +169,8 @@ CONTAINER_NETWORKS = ("df-front", "df-back")
 SETTINGS = {
     "image": one_of(IMAGE, OTHER_IMAGE),
     "command": one_of("sleep 900", ["sleep", 900], "sh -c 'sleep  901'", "", []),
-    "entrypoint": one_of(["env"], "env", ["env", "A=a b"], []),
+    # A container that exits by itself would race with the snapshots.
+    "entrypoint": one_of(["idle"], "idle", ["idle", "A=a b"], []),
     "env": st.dictionaries(one_of("A", "B", "LANG"), TEXTS, max_size=2) | st.just("A=1 B=2"),
     "labels": LABELS,
     "published_ports": lists(
@@ -274,9 +278,6 @@ def world_with_networks(machine, world):
     return EngineWorld(machine, kept=CONTAINER_NETWORKS)
 
 
-MOUNT = {"target": "/m", "source": "df-data"}
-
-
 @generated(10)
 @given(CONTAINERS)
 @example(existing_container({}, {"volumes": ["/c"], "ports": ["18092-18095:92"]}))
@@ -285,8 +286,9 @@ MOUNT = {"target": "/m", "source": "df-data"}
 @example(existing_container({"groups": [1, 2]}, {"groups": [2, 1], "comparisons": {"*": "strict"}}))
 @example(existing_container({}, {"restart_policy": "no"}))
 @example(existing_container({}, {"networks": [], "comparisons": {"*": "strict"}, "recreate": True}))
+@example(existing_container({}, {"state": "absent", "env_file": "/df-none", "shm_size": "much"}))
 def test_docker_container(machine, world_with_networks, task):
-    compare(machine, world_with_networks, task, known=DIFFERENCES)
+    compare(EngineTools(machine), world_with_networks, task, known=DIFFERENCES)
 
 
 # Every prune selects the label df, because other tests share the node.
@@ -324,19 +326,6 @@ def prunes(draw):
     return Example("docker_prune", args, PRUNABLE + network)
 
 
-class WithoutCheckMode:
-    """Skips a module in check mode, as both runners do if it has none."""
-
-    def __init__(self, machine):
-        self._machine = machine
-
-    def provision(self, module, args, check):
-        return {} if check else self._machine.provision(module, args)
-
-    def reference(self, module, args, check):
-        return {} if check else self._machine.reference(module, args)
-
-
 def pruned_values(result):
     names = {kind: sorted(result[kind]) for kind in ("volumes", "networks") if kind in result}
     return dict(names, containers=len(result.get("containers", ())))
@@ -345,7 +334,7 @@ def pruned_values(result):
 @generated(3)
 @given(prunes())
 def test_docker_prune(machine, world, task):
-    compare(WithoutCheckMode(machine), world, task, pruned_values, DIFFERENCES)
+    compare(EngineTools(machine), world, task, pruned_values, DIFFERENCES)
 
 
 NAMES = ("df-a", "df-a:2", "df-b/c", "df-base:2")
@@ -395,6 +384,4 @@ def test_docker_image_tag_and_remove(machine, world, task):
 
 @pytest.mark.parametrize("difference", DIFFERENCES, ids=lambda difference: difference.text[:40])
 def test_each_listed_difference_exists(machine, world, difference):
-    task = difference.example
-    tools = WithoutCheckMode(machine) if task.module == "docker_prune" else machine
-    assert compare(tools, world, task, known=DIFFERENCES) is difference
+    assert compare(EngineTools(machine), world, difference.example, known=DIFFERENCES) is difference
