@@ -151,6 +151,7 @@ def _unpack(
                 plan.add(member)
                 if unpack_options.is_selected(member.name, options):
                     selected.append(member)
+            plan = plan.finished()
             _check_include(task, selected, result)
             result["changed"] = plan.differs
             if plan.replaces and selected[0].in_zip:
