@@ -16,11 +16,11 @@ from tests.differential.folder import Entry
 
 
 class Promise(NamedTuple):
-    """A difference. ``adjust`` receives the state and both runs, and returns None if unrelated."""
+    """A difference. ``rule`` receives the state and both runs, and returns None if unrelated."""
 
     text: str
     example: Any
-    adjust: Callable[[Any, Run, Run], Run | None]
+    rule: Callable[..., Any]
 
 
 def differences(subject, *rows):

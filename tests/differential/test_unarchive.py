@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from tests.differential.archive_inputs import Unpacking, trees
 from tests.differential.comparison import Example, compare, generated
-from tests.differential.differences.unarchive import DIFFERENCES
+from tests.differential.differences.unarchive import DIFFERENCES, keeps_promise
 from tests.differential.folder import FUTURE, OWNERS, PAST, Entry, Folder, file, folder, link
 
 pytestmark = pytest.mark.differential
@@ -124,7 +124,9 @@ def run(machine, tmp_path, case):
     task = Example("unarchive", args, case)
     difference = compare(Tools(machine), world, task, returned, DIFFERENCES)
     world.reset(case)
+    before = world.snapshot()
     predicted, actual = (machine.provision("unarchive", task.args, check) for check in (1, 0))
+    assert keeps_promise(case, before, actual, world.snapshot()), f"the model differs: {task}"
     # Hard links between users are only examined when their mode or owner is set.
     for key in () if "is a hard link in a" in actual.get("msg", "") else ("failed", "changed"):
         assert predicted.get(key) == actual.get(key), f"check mode is wrong about {key}: {task}"
@@ -144,6 +146,10 @@ BASE = Unpacking("tgz", APP, {}, {})
 @example(replace(BASE, args={"mode": "0700", "extra_opts": ["--strip=1"], "list_files": True}))
 @example(replace(BASE, layout="dot", args={"exclude": ["./conf"]}))
 @example(Unpacking("tar", HARD, {"run": file(b"2"), "conf": Entry("hard", "run")}, {}))
+@example(Unpacking("tar", {"run": file(b"1"), "new": file()}, HARD, {"mode": "0700"}))
+@example(
+    Unpacking("tar", {"conf": folder(), "run": file()}, {"conf": link("run"), "run": folder()}, {})
+)
 @example(Unpacking("zip", {"café.txt": file(b"text", 0o4755)}, {}, {"list_files": True}))
 @example(Unpacking("zip", {**APP, "conf": file()}, {}, {"exclude": ["conf"]}))
 @example(

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import fnmatch
 from dataclasses import replace
+from errno import ELOOP, ENOENT, ENOTDIR
 
 from tests.differential.archive_inputs import Packing
 from tests.differential.comparison import Run
 from tests.differential.folder import file, folder, link
 from tests.differential.promises import (
     Promise,
+    content,
     converges,
     differences,
     parents,
@@ -28,10 +30,57 @@ def _sources(state):
 
 
 def _fails_cleanly(case, ours, theirs):
-    steps = ours[1:]
-    if all(step.failed and step.state == ours.before for step in steps[1:]):
-        return ours if theirs.first.failed or refuses_hard_link(ours) else None
-    return None
+    if not all(step.failed and step.state == ours.before for step in ours[2:]):
+        return None
+    # For a single broken link, the reference writes an empty zip archive and reports success.
+    is_empty = [entry.content for entry in _archives(theirs.first.state).values()] == [("zip", {})]
+    message = ours.first.result["msg"]
+    is_broken = any(f"[Errno {code}]" in message for code in (ENOENT, ENOTDIR, ELOOP))
+    is_hidden = is_empty and is_broken
+    return ours if theirs.first.failed or is_hidden or refuses_hard_link(ours) else None
+
+
+def _is_listed(name, patterns):
+    return any(
+        name.count("/") == pattern.rstrip("/").count("/") and fnmatch.fnmatch(name, pattern)
+        for pattern in patterns
+    )
+
+
+def _selected_files(case, ours):
+    """Return the content of each file that the task selects, by its name in the archive."""
+    patterns = case.args.get("exclusion_patterns", [])
+    root = ours.first.returned["arcroot"].rpartition("/in/")[2]
+    selected = {}
+    for name in case.tree:
+        kind, data = content(case.tree, name)
+        paths = [name, *parents(name)]
+        is_selected = any(
+            _is_listed(path, case.args["path"])
+            and not _is_listed(path, case.args.get("exclude_path", []))
+            for path in paths
+        )
+        names = [form for path in paths for form in (path.removeprefix(root), f"/{path}")]
+        is_excluded = any(fnmatch.filter(names, pattern) for pattern in patterns)
+        if kind == "file" and is_selected and not is_excluded:
+            selected[name.removeprefix(root)] = data
+    return selected
+
+
+def _has_all_files(case, ours):
+    stored = {
+        name: member[0]
+        for entry in _archives(ours.first.state).values()
+        for name, member in entry.content[1].items()
+    }
+    return bool(_archives(ours.first.state)) and all(
+        stored.get(name, stored.get("")) == data
+        for name, data in _selected_files(case, ours).items()
+    )
+
+
+def _keeps_everything(ours):
+    return not wrote(ours) and ours.second.state.keys() == ours.before.keys()
 
 
 def _accepts_more(case, ours, theirs):
@@ -39,9 +88,12 @@ def _accepts_more(case, ours, theirs):
         return None
     message = theirs.first.result["msg"]
     if "no source paths" in message or ("not a valid format" in message and not wrote(ours)):
-        return ours if ours.first.state.keys() == ours.before.keys() else None
+        return ours if _keeps_everything(ours) else None
     reasons = ("not a valid format", "contained in source", "Traceback", "rror deleting", "remov")
-    return ours if _archives(ours.first.state) and any(map(message.__contains__, reasons)) else None
+    is_listed = any(map(message.__contains__, reasons))
+    # It stumbles over a broken link that its patterns do not exclude.
+    is_listed |= "Errors when writing" in message and "exclusion_patterns" in case.args
+    return ours if is_listed and _has_all_files(case, ours) else None
 
 
 def _excludes_folders(case, ours, theirs):
@@ -66,13 +118,13 @@ def _excludes_folders(case, ours, theirs):
 
 def _removes_only_members(case, ours, theirs):
     """Accept that more stays. The test itself checks that all removed files are in the archive."""
-    if not case.args.get("remove") or ours.first.failed or theirs.first.failed:
+    if not case.args.get("remove") or ours.first.failed:
         return None
-    if case.exists and not wrote(ours) and ours.first.state.keys() == ours.before.keys():
-        removed = {
-            ours.before[name].kind for name in ours.before.keys() - theirs.first.state.keys()
-        }
-        return ours if removed <= {"folder"} or "exclusion_patterns" in case.args else None
+    if case.exists and case.args.get("dest") == "../out.x" and _keeps_everything(ours):
+        is_quiet = not (ours.second.failed or ours.second.changed)
+        return ours if is_quiet and not _selected_files(case, ours) else None
+    if theirs.first.failed:
+        return None
     kept = {
         name: entry for name, entry in _sources(ours.first.state).items() if name in ours.before
     }
@@ -109,8 +161,8 @@ DIFFERENCES = differences(
     "`archive`",
     Promise(
         "If a file cannot be read, `dest` stays as it was. Ansible leaves an empty or partial "
-        "archive in its place. A hard link in one user's folder to another user's file is not "
-        "read.",
+        "archive in its place, and can report success. A hard link in one user's folder to another "
+        "user's file is not read.",
         Packing({"app": link("nowhere")}, _TASK, exists=True),
         _fails_cleanly,
     ),

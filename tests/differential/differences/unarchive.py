@@ -1,267 +1,231 @@
-"""The deliberate differences of unarchive."""
+"""The deliberate differences of unarchive.
+
+One example can show several. provision's run must be exactly what `Model` computes. Each function
+then returns the aspects in which the reference deviates for its reason: `_ALL`, `_FILES`,
+`_CHANGED`, `_SECOND`, or those of certain paths. No other aspect may differ.
+"""
 
 from __future__ import annotations
 
-import fnmatch
-import posixpath
-from dataclasses import replace
+from fnmatch import fnmatch
 
 from tests.differential.archive_inputs import Unpacking
-from tests.differential.comparison import Run
+from tests.differential.comparison import Difference
 from tests.differential.folder import FUTURE, file, folder, link
-from tests.differential.promises import (
-    Promise,
-    content,
-    converges,
-    differences,
-    parents,
-    refuses_hard_link,
-    with_states,
-    wrote,
-)
+from tests.differential.promises import Promise, converges, parents, refuses_hard_link
+from tests.differential.unpack_model import Model, described, inodes
+
+_ALL, _FILES, _CHANGED, _SECOND = "all", "files", "changed", "second run"
+_ABSENT = (None, None, None)
 
 
-def _places(case):
-    """Return the archive's entries by their paths in the snapshot, without the stripped ones."""
-    options = " ".join(case.args.get("extra_opts") or [])
-    count = int(options[-1]) if options.startswith("--strip") else 0
-    has_dot = case.layout == "dot" and case.kind != "zip"
-    count = max(0, count - has_dot)
-    return {
-        "/".join(["out", *name.split("/")[count:]]): case.packed[name]
-        for name in (case.packed if has_dot else case.names)
-        if name.count("/") >= count
-    }
+def _attributes(paths):
+    return {("attributes", path) for path in paths}
 
 
-def _has_only_members(case, ours):
-    """Return whether all that provision has changed is a member of the archive, or its folder."""
-    places, after = _places(case), ours.first.state
-    contents = {entry[:2] for entry in places.values()} | {("folder", b"")}
-    contents |= (
-        {content(ours.before, name) for name in places} if "keep_newer" in case.args else set()
-    )
-    has_links = any(entry.kind == "link" for entry in [*ours.before.values(), *places.values()])
-    return all(
-        content(after, name) == content(ours.before, name)
-        or (
-            content(after, name) in contents
-            and (has_links or any(name in (place, *parents(place)) for place in places))
+def _entries(paths):
+    return {(aspect, path) for path in paths for aspect in ("content", "attributes")}
+
+
+def _paths(model, names):
+    """Return the paths of members, before and after following links."""
+    return {path for name in names for path in (model.path(name), model.places.get(name)) if path}
+
+
+def _with_parents(paths):
+    return {folder for path in paths for folder in (path, *parents(path))}
+
+
+def _below(paths, *runs):
+    names = {name for run in runs for name in (*run.before, *run.first.state)}
+    return {name for name in names if {name, *parents(name)} & set(paths)}
+
+
+def _unpacked(theirs):
+    return "extract_results" in theirs.first.result
+
+
+def keeps_promise(case, before, result, state):
+    """Return whether a first run of provision has done what the model says."""
+    model = Model(case, before)
+    actual, expected = described(inodes(state)), described(model.tree)
+    if model.refusal:
+        return bool(result.get("failed")) and state == before
+    if result.get("failed"):
+        # Hard links between users are only examined when their mode or owner is set.
+        return (
+            "is a hard link in a directory of" in result["msg"]
+            and any(len(model_entry[2]) > 1 for model_entry in expected.values())
+            and {name: (entry[0], entry[2]) for name, entry in actual.items()}
+            == {name: (entry[0], entry[2]) for name, entry in expected.items()}
         )
-        for name in {*ours.before, *after}
+    return (
+        actual == expected
+        and result["changed"] == (model.unpacks or state != before)
+        and result.get("files") == (model.files() if case.args.get("list_files") else None)
     )
 
 
-def _checks_first(case, ours, theirs):
-    if not (ours.first.failed and ours.second.failed and ours.second.state == ours.before):
-        return None
-    # The reference overlooks a wrong kind of file if it is newer, or if nothing else differs.
-    message = ours.first.result["msg"]
-    is_overlooked = "away" in message and (case.args.get("keep_newer") or not wrote(theirs))
-    return ours if theirs.first.failed or is_overlooked else None
+def _deviations(ours, theirs):
+    """Return the aspects in which the runs differ, each as a set of which one needs a reason."""
+    our, their = ours.first, theirs.first
+    if our.failed or their.failed or our.returned["handler"] != their.returned["handler"]:
+        return [{_ALL}]
+    pairs = {
+        _FILES: (our.returned, their.returned),
+        _CHANGED: (our.changed, their.changed),
+        _SECOND: (converges(theirs), True),
+    }
+    aspects = [{aspect} for aspect, (left, right) in pairs.items() if left != right]
+    states = [described(inodes(state)) for state in (our.state, their.state, ours.before)]
+    for name in {*our.state, *their.state}:
+        left, right, old = (state.get(name, _ABSENT) for state in states)
+        if left != right:
+            # What happens to one name of a file also happens to its hard links.
+            names = {name}.union(*(entry[2] or () for entry in (left, right, old)))
+            aspect = "attributes" if left[0] == right[0] else "content"
+            aspects.append({(aspect, other) for other in names})
+    return aspects
 
 
-def _protects(case, ours, theirs):
-    is_refused = ours.first.failed and "is not safe" in ours.first.result["msg"]
-    if is_refused and ours.second.state == ours.before:
-        return ours
-    return ours if refuses_hard_link(ours) and _has_only_members(case, ours) else None
-
-
-def _keeps_links_to_folders(case, ours, theirs):
-    for name, entry in ours.before.items():
-        if entry.kind == "link" and _places(case).get(name, file()).kind == "folder":
-            target = posixpath.normpath(posixpath.join(posixpath.dirname(name), entry.content))
-            is_kept = ours.second.state[name][:2] == entry[:2]
-            leads_to_folder = ours.first.state.get(target, file()).kind != "file"
-            if is_kept and leads_to_folder and converges(ours) and _has_only_members(case, ours):
-                return ours
-    return None
-
-
-def _accepts_patterns(case, ours, theirs):
-    if not converges(ours) or not _has_only_members(case, ours):
-        return None
-    patterns = [*case.args.get("include", []), *case.args.get("exclude", [])]
-    message = theirs.first.result.get("msg", "")
-    if theirs.first.failed:
-        is_unmatched = "Not found in archive" in message or "found no files" in message
-        is_unzip = case.kind == "zip" and "failed to unpack" in message
-        return ours if patterns and (is_unmatched or is_unzip) else None
-    names = [name + "/" * (case.packed[name].kind == "folder") for name in case.names]
-    for pattern in case.args.get("exclude", []):
-        if case.kind == "zip":
-            matched = fnmatch.filter(names, pattern)
-            is_lenient = not matched or any(
-                name not in matched and any(fnmatch.filter(parents(f"{name}/x"), pattern))
-                for name in names
+def _differences(*rows):
+    def explains(own):
+        def check(example, ours, theirs):
+            case, first, second = example.state, ours.first, ours.second
+            if not keeps_promise(case, ours.before, first.result, first.state):
+                return False
+            is_stable = second.state == first.state and second.returned == first.returned
+            if not is_stable or second.changed or second.failed != first.failed:
+                return False
+            model = Model(case, ours.before)
+            reasons = {rule: rule(case, model, ours, theirs) or set() for _, _, rule in rows}
+            known = set().union(*reasons.values())
+            deviations = [aspects | {_ALL} for aspects in _deviations(ours, theirs)]
+            return all(aspects & known for aspects in deviations) and any(
+                aspects & reasons[own] for aspects in deviations
             )
-        else:
-            is_lenient = pattern.startswith("./") and case.layout != "dot"
-        bare = pattern.removeprefix("./")
-        forms = (bare, f"{bare}/*", f"*/{bare}", f"*/{bare}/*")
-        is_effective = any(fnmatch.filter(names, form) for form in forms)
-        if is_lenient and is_effective and set(ours.first.state) <= set(theirs.first.state):
-            return ours
+
+        return check
+
+    return tuple(Difference("`unarchive`", text, case, explains(own)) for text, case, own in rows)
+
+
+def _checks_first(case, model, ours, theirs):
+    # The reference overlooks a wrong kind of file if it is newer, or if nothing else differs.
+    is_overlooked = case.args.get("keep_newer") or not _unpacked(theirs)
+    if model.refusal not in (None, "unsafe") and (theirs.first.failed or is_overlooked):
+        return {_ALL}
     return None
 
 
-def _unpacks_emptied_folders(case, ours, theirs):
-    patterns = [pattern.removeprefix("./") for pattern in case.args.get("exclude", [])]
+def _protects(case, model, ours, theirs):
+    return {_ALL} if model.refusal == "unsafe" or refuses_hard_link(ours) else None
+
+
+def _keeps_links_to_folders(case, model, ours, theirs):
+    replaced = {path for path in model.folder_links if _kind(theirs, path) != "link"}
+    if not replaced:
+        # If the link stays, the reference gives the task's mode and owner to its target.
+        folders = [name for name in model.places if case.packed[name].kind == "folder"]
+        links = {path for path in _paths(model, folders) if _kind(ours, path) == "link"}
+        return _attributes(links | set(map(model.follow, links)))
+    if ours.first.failed or theirs.first.failed:
+        return {_ALL}
+    paths = _below(replaced, ours, theirs)
+    behind = [name for name in model.places if model.path(name) in paths]
+    return _entries(paths | _paths(model, behind))
+
+
+def _kind(run, path):
+    return run.first.state[path].kind if path in run.first.state else None
+
+
+def _listed(case, name):
+    return name + "/" * (case.packed[name].kind == "folder")
+
+
+def _accepts_patterns(case, model, ours, theirs):
+    include, exclude = (case.args.get(key, []) for key in ("include", "exclude"))
+    if theirs.first.failed and not ours.first.failed:
+        message = theirs.first.result["msg"]
+        is_unmatched = "Not found in archive" in message
+        is_unmatched |= "found no files" in message and not model.selected
+        is_unmatched |= theirs.first.result.get("extract_results", {}).get("rc") == 11  # unzip
+        if is_unmatched:
+            return {_ALL}
+    # The reference unpacks these members, although they are excluded.
+    ignored = [name for name in model.names if exclude and name not in model.selected]
+    if model.is_zip:
+        ignored = [
+            name
+            for name in ignored
+            if not any(fnmatch(_listed(case, name), pattern) for pattern in exclude)
+        ]
+    elif model.has_dot or not any(pattern.startswith("./") for pattern in exclude):
+        ignored = []
+    if not ignored:
+        # For zip, it lists a member once for each pattern that matches.
+        is_repeated = any(all(fnmatch(name, item) for item in include) for name in model.selected)
+        return {_FILES} if model.is_zip and len(include) > 1 and is_repeated else None
+    paths = _with_parents(_paths(model, ignored))
+    has_links = any(ours.before[path].kind == "link" for path in paths & ours.before.keys())
+    if theirs.first.failed or has_links:
+        return {_ALL}
+    return {_FILES, *_entries(paths), *_attributes(["out"])}
+
+
+def _unpacks_emptied_folders(case, model, ours, theirs):
     emptied = [
         name
-        for name, entry in case.packed.items()
-        if entry.kind == "folder" and f"{name}/*" in patterns
+        for name in model.selected
+        if case.packed[name].kind == "folder" and f"{name}/*" in case.args.get("exclude", [])
     ]
-    if not emptied or not converges(ours) or theirs.first.failed:
+    if emptied and model.is_zip and ours.first.failed:
+        return {_ALL}
+    return emptied and {_FILES, *_entries(_with_parents(_paths(model, emptied)))}
+
+
+def _keeps_newer(case, model, ours, theirs):
+    if not case.args.get("keep_newer"):
         return None
-    ends = tuple(f"/{name.rpartition('/')[2]}" for name in emptied)
-    folders = {
-        name: entry
-        for name, entry in ours.first.state.items()
-        if name.endswith(ends) and entry.kind == "folder" and name in _places(case)
-    }
-    adjusted = with_states(theirs, lambda state: {**state, **folders})
-    steps = []
-    for our, their in zip(ours[2:], adjusted[2:], strict=True):
-        listed, own = (step.returned.get("files") or [] for step in (their, our))
-        added = set(own) - set(listed)
-        is_complete = set(listed) <= set(own) and all(
-            f"/{name}"[:-1].endswith(ends) for name in added
+    if not model.is_zip:
+        folders = [path for path in model.places.values() if _kind(ours, path) == "folder"]
+        return _attributes(
+            path
+            for path in folders
+            if path in ours.before and not any(path in parents(name) for name in ours.before)
         )
-        returned = {**their.returned, "files": own} if own and is_complete else their.returned
-        changed = their.changed or (our.changed and their.state != theirs.first.state)
-        steps.append(replace(their, returned=returned, changed=changed))
-    return Run(theirs.before, theirs.check, *steps)
+    newer = {path for path in model.newer if ours.before.get(path, file()).kind != "folder"}
+    # After a newer file, the reference passes `include` to unzip as further exclusions.
+    if newer and (case.args.get("include") or theirs.first.failed):
+        return {_ALL}
+    return newer and {_FILES, *_entries(newer), *_attributes(_with_parents(newer))}
 
 
-def _leaves_unlisted_folders(case, ours, theirs):
-    if not converges(ours) or theirs.first.failed:
+def _leaves_unlisted_folders(case, model, ours, theirs):
+    paths = _paths(model, model.selected)
+    unlisted = _with_parents(paths) - paths - {"out"}
+    return _attributes(unlisted | ({"out"} if model.has_dot else set()))
+
+
+def _compares_content(case, model, ours, theirs):
+    if ours.first.failed:
         return None
-    listed = set(_places(case))
-    if include := case.args.get("include"):
-        listed = {place for place in listed if not _is_above(place, case, include)}
-    folders = {name for name, entry in ours.first.state.items() if entry.kind == "folder"}
-    is_dest_listed = case.layout == "dot" and case.kind != "zip"
-    expected = {}
-    for name in folders - listed - {"."}:
-        ours_now, before = ours.first.state[name], ours.before.get(name)
-        if name == "out":
-            # Only the task's values, and never the archive's.
-            if is_dest_listed and (include or case.top_mode != before.mode) and ours_now == before:
-                expected[name] = before
-        elif before is None and ours_now.mode in (
-            0o755,
-            theirs.first.state.get(name, folder()).mode,
-        ):
-            is_restricted = ~theirs.first.state.get(name, folder()).mode & 0o700
-            if name.count("/") > 1 or is_restricted:
-                expected[name] = ours_now
-        elif ours_now == before and name.count("/") == 1:
-            expected[name] = before
-    expected = {name: entry for name, entry in expected.items() if name in theirs.first.state}
-    return with_states(theirs, lambda state: {**state, **expected})
-
-
-def _is_above(place, case, include):
-    """Return whether a folder is only unpacked as the parent of an included member."""
-    names = [name for name in case.packed if f"/{name}".endswith(place.removeprefix("out"))]
-    chosen = {pattern.removeprefix("./") for pattern in include}
-    return any(not chosen & {name, *parents(name)} for name in names)
-
-
-def _compares_content(case, ours, theirs):
-    if not converges(ours):
-        return None
+    paths = _paths(model, model.selected)
+    accented = {path for path in paths if model.is_zip and not path.isascii()}
     if theirs.first.failed:
         message = theirs.first.result["msg"]
-        is_crash = "KeyError" in message or "Unexpected error when accessing" in message
-        return ours if is_crash and _has_only_members(case, ours) else None
-    places = _places(case)
-    if case.kind == "zip" and not "".join(case.args.get("include", [])).isascii():
-        # The reference unpacks such a member, but does not list it or set its mode and owner.
-        our, their = ours.first.state, theirs.first.state
-        is_same = all(content(our, name) == content(their, name) for name in {*our, *their})
-        if is_same and ours.first.changed == (our != ours.before or wrote(ours)):
-            return ours
-    if case.kind == "zip" and (names := theirs.first.returned["files"]):
-        names = [name.encode("cp437").decode() if "├" in name else name for name in names]
-        steps = [replace(step, returned={**step.returned, "files": names}) for step in theirs[2:]]
-        theirs = Run(theirs.before, theirs.check, *steps)
-
-    def essence(state):
-        """Return what makes provision unpack an archive."""
-        entries = {}
-        for name, entry in state.items():
-            own = state[entry.content] if entry.kind == "hard" else entry
-            has_owner = own.kind == "file" and case.kind != "zip"
-            has_owner &= "--no-same-owner" not in case.args.get("extra_opts", [])
-            # A symbolic mode starts from the current one, unless the member is unpacked again.
-            mode = (
-                None
-                if "=" in str(case.args.get("mode")) or "+" in str(case.args.get("mode"))
-                else own.mode
-            )
-            entries[name] = (*own[:2], mode, own.owner if has_owner else None)
-        return entries
-
-    if not wrote(ours) and essence(ours.first.state) == essence(theirs.first.state):
-        is_honest = ours.first.changed == (ours.first.state != ours.before)
-        if is_honest and ours.first.returned == theirs.first.returned:
-            return ours
-    if not wrote(theirs) and ours.first.changed and _has_only_members(case, ours):
-        is_overlooked = any(
-            content(ours.before, name) != content(ours.first.state, name)
-            or (entry.kind == "hard" and ours.before.get(name) != ours.first.state.get(name))
-            for name, entry in places.items()
-        )
-        if is_overlooked and not _replaced_newer(case, ours):
-            return ours
-    if theirs.second.changed or theirs.second.failed:
-        return theirs._replace(second=replace(theirs.first, changed=False))
-    return theirs
-
-
-def _replaced_newer(case, ours):
-    return case.args.get("keep_newer") and any(
-        entry.mtime == FUTURE and content(ours.first.state, name) != entry[:2]
-        for name, entry in ours.before.items()
-    )
-
-
-def _keeps_newer(case, ours, theirs):
-    if case.args.get("keep_newer") and "--no-same-owner" in case.args.get("extra_opts", []):
-        # tar creates an empty folder anew, which changes its owner.
-        owners = {
-            name: entry.owner
-            for name, entry in ours.first.state.items()
-            if entry.kind == ours.before.get(name, file()).kind == "folder"
-            and not any(other.startswith(f"{name}/") for other in ours.before)
-        }
-        return with_states(
-            theirs,
-            lambda state: {
-                name: entry._replace(owner=owners.get(name, entry.owner))
-                for name, entry in state.items()
-            },
-        )
-    is_relevant = case.kind == "zip" and case.args.get("keep_newer")
-    if not is_relevant or not converges(ours) or _replaced_newer(case, ours):
-        return None
-    kept = {
-        name: ours.first.state[name]
-        for name, entry in _places(case).items()
-        if ours.before.get(name, folder()).kind != "folder"
-        and content(ours.first.state, name) == content(ours.before, name)
-        and (ours.before[name].kind == "hard" or ours.before[name].mtime >= entry.mtime)
-    }
-    differs = any(theirs.first.state.get(name) != entry for name, entry in kept.items())
-    return ours if differs and _has_only_members(case, ours) else None
+        is_crash = "KeyError" in message and model.is_zip
+        is_crash |= "Unexpected error when accessing" in message
+        return {_ALL} if is_crash else None
+    aspects = {_CHANGED, _SECOND, *_attributes(accented), *([_FILES] if accented else [])}
+    if model.unpacks and not _unpacked(theirs):
+        return aspects | _entries(_with_parents(paths))
+    return aspects | _attributes(paths if _unpacked(theirs) and not model.unpacks else [])
 
 
 _NEW = {"run": file(b"new")}
-DIFFERENCES = differences(
-    "`unarchive`",
+DIFFERENCES = _differences(
     Promise(
         "The whole archive is checked first, so a damaged one, or a file where `dest` has a folder "
         "with content, fails before anything changes. Ansible unpacks the other members.",
@@ -277,16 +241,17 @@ DIFFERENCES = differences(
         _protects,
     ),
     Promise(
-        "A link to a folder stays where the archive has a folder, such as `/lib`. Under Ansible, "
-        "tar replaces the link with a new folder, which hides the files behind it.",
+        "A link to a folder stays where the archive has a folder, such as `/lib`, unless the "
+        "archive replaces its target. Under Ansible, tar replaces the link with a new folder, "
+        "which hides the files behind it, or its target gets `mode` and `owner`.",
         Unpacking("tar", {"conf": folder(), **_NEW}, {"app": folder(), "conf": link("app")}, {}),
         _keeps_links_to_folders,
     ),
     Promise(
         "`include` and `exclude` accept patterns, folders, and names with or without `./` in all "
         "formats, and an exclusion that matches nothing at the top of a zip archive applies at any "
-        "depth. An `include` without a match is a warning if another one matches. Ansible fails or "
-        "ignores the exclusion, depending on the format.",
+        "depth. An `include` without a match is a warning if another one matches. Ansible fails, "
+        "ignores the exclusion or lists a member twice, depending on the format.",
         Unpacking("tar", _NEW, {}, {"include": ["r*"]}),
         _accepts_patterns,
     ),
@@ -298,8 +263,9 @@ DIFFERENCES = differences(
     ),
     Promise(
         "`keep_newer` keeps everything that is at least as new as the member, in zip as in tar "
-        "archives. With zip, Ansible replaces newer links and files of the same age; with tar, it "
-        "recreates empty folders.",
+        "archives. With zip, Ansible replaces newer links and files of the same age, and after a "
+        "newer file, it does not list it or set its mode and owner, and inverts `include`. With "
+        "tar, it recreates empty folders.",
         Unpacking("zip", _NEW, {"run": file(b"my own")}, {"keep_newer": True}),
         _keeps_newer,
     ),
