@@ -64,6 +64,9 @@ class Desired:
             changes["mode"] = (mode, self.mode)
         elif self.replicas >= 0 and mode not in _GLOBAL_MODES and replicas != self.replicas:
             changes["replicas"] = (replicas, self.replicas)
+        concurrent = _job(spec).get("MaxConcurrent")
+        if mode == self.mode == "replicated-job" and self._concurrent not in (None, 0, concurrent):
+            changes["max_concurrent"] = (concurrent, self._concurrent)
         if self.force:
             count = _force_update_count(spec)
             changes["force_update"] = (count, count + 1)
@@ -73,22 +76,30 @@ class Desired:
         """Return a complete Spec. Settings without an argument come from the current one."""
         new_spec = copy.deepcopy(dict(current))
         new_spec.setdefault("Name", self._name)  # an existing service may be named by its ID
-        if self.mode.endswith("-job") and mode_of(current)[0] != self.mode:
-            new_spec.pop("UpdateConfig", None)  # the swarm refuses it for jobs
         changed = self.differences(current)
         # A default can depend on whether its group exists: parallelism is 0 in an empty group.
         groups = {param.partition(".")[0] for param in changed}
+        if self.mode.endswith("-job") and "mode" in changed:
+            # The swarm refuses it for jobs. If the task sets it, that must stop the recreation.
+            new_spec.pop("UpdateConfig", None)
+            groups.add("update_config")
         if "logging.driver" in changed and "logging.options" not in self._forms:
             new_spec.get("TaskTemplate", {}).pop("LogDriver", None)  # options fit only one driver
         for field in self._fields:
             is_changed = not current or field.param.partition(".")[0] in groups
             if field.param in self._forms and is_changed:
                 field.write(new_spec, self._requested(field, current))
+        for key in ("UpdateConfig", "RollbackConfig"):
+            if new_spec.get(key) and not current.get(key):
+                new_spec[key].setdefault("Parallelism", 1)  # 0 would stop all tasks at once
         old_mode, old_replicas = mode_of(current)
         replicas = self.replicas
         if replicas < 0:
             replicas = old_replicas if current and old_mode not in _GLOBAL_MODES else 1
-        new_spec["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, self._concurrent)}
+        concurrent = self._concurrent
+        if concurrent is None and _job(current).get("MaxConcurrent") != old_replicas:
+            concurrent = _job(current).get("MaxConcurrent")  # a limit stays; "all" follows replicas
+        new_spec["Mode"] = {MODES[self.mode]: _mode_body(self.mode, replicas, concurrent)}
         if self.force and current:
             new_spec["TaskTemplate"]["ForceUpdate"] = _force_update_count(current) + 1
         return new_spec
@@ -133,6 +144,10 @@ def mode_of(spec: Mapping[str, Any]) -> Tuple[str, int]:
             default = 0 if mode in _GLOBAL_MODES else 1
             return mode, (mode_entry[key] or {}).get(count_key, default)
     return (next(iter(mode_entry)), 0) if mode_entry else ("replicated", 1)
+
+
+def _job(spec: Mapping[str, Any]) -> Mapping[str, int]:
+    return (spec.get("Mode") or {}).get("ReplicatedJob") or {}
 
 
 def _mode_body(mode: str, replicas: int, concurrent: Optional[int]) -> Dict[str, Any]:

@@ -17,7 +17,7 @@ def _rollout(name: str, doc: str, failure_actions: Tuple[str, ...]) -> Param:
         doc,
         type="dict",
         options=(
-            Param("parallelism", "How many tasks at once. 0 means all.", type="int"),
+            Param("parallelism", "How many tasks at once. 0 means all. Default: 1.", type="int"),
             Param("delay", "The pause between batches. " + DURATION),
             Param("failure_action", "What to do if a task fails.", choices=failure_actions),
             Param("monitor", "How long to watch a new task. " + DURATION),
@@ -191,7 +191,8 @@ PARAMS: Tuple[Param, ...] = (
     ),
     Param(
         "max_concurrent",
-        "Not in community.docker. For replicated-job: how many tasks at once. Default: all.",
+        "Not in community.docker. For replicated-job: how many tasks at once. Default for a new "
+        "job: all.",
         type="int",
     ),
     Param(

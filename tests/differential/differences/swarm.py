@@ -51,8 +51,35 @@ def _is_omitted(args, key):
     return group not in args or (bool(option) and option not in args[group])
 
 
+def _is_idle(run):
+    return (
+        converges(run)
+        and run.first.state == run.before
+        and not any(step.changed for step in (run.check, run.first))
+    )
+
+
 def _names(state):
     return {key[0] for key in state}
+
+
+def _applies_task(example, run):
+    """Return whether a service got its mode and kept omitted settings, or the swarm refused it."""
+    args, state = example.args, run.first.state
+    if refused(run):
+        return "rpc error" in run.first.result["msg"]
+    mode = args.get("mode", "replicated")
+    dropped = ("UpdateConfig",) if mode == "replicated-job" else ()
+    return (
+        (converges(run) or bool(args.get("force_update") and run.second.changed))
+        and state.get(("web", "Mode", "Name")) == mode.title().replace("-", "")
+        and (run.check.changed, run.check.returned) == (run.first.changed, run.first.returned)
+        and all(
+            state.get(key) == value
+            for key, value in run.before.items()
+            if _is_omitted(args, key) and key[1] not in dropped and "LogDriver" not in key
+        )
+    )
 
 
 @ALLOWANCES.add(
@@ -96,7 +123,14 @@ def _structures(example, ours, theirs):
         return theirs
     texts = (json.dumps(data).encode(), str(data).encode())
     hashes = tuple(hashlib.sha224(text).hexdigest() for text in texts)
-    if hashes[0] in ours.before.values() and converges(ours) and not ours.first.changed:
+    name = max((name for name in _names(ours.before) if name not in ("app-2", "web")), default="")
+    labels = {**example.args.get("labels", {}), "ansible_key": hashes[0]}
+    is_current = (
+        all(ours.before.get((name, "Labels", key)) == str(labels[key]) for key in labels)
+        and ours.before.get((name, "Templating", "Name")) == example.args.get("template_driver")
+        and not example.args.get("force")
+    )
+    if is_current and _is_idle(ours):
         return ours
     return each_setting(ours, theirs, lambda key, *values: values in (texts, hashes))
 
@@ -127,10 +161,11 @@ def _old_versions(example, ours, theirs):
         for name in versions(ours.before)
         if f"'{name}'" in str(ours.before.get(_SECRETS) or ours.before.get(_CONFIGS))
     }
-    known = versions({**ours.before, **ours.first.state})
-    expected = in_use.union(known[-keep:]) if ours.first.changed else set(known)
-    if set(versions(ours.first.state)) != expected:
-        return theirs
+    for before, step in ((ours.before, ours.first), (ours.first.state, ours.second)):
+        known = versions({**before, **step.state})
+        expected = in_use.union(known[-keep:]) if step.changed else set(known)
+        if set(versions(step.state)) != expected:
+            return theirs
     surplus = set(versions({**ours.before, **ours.first.state, **ours.second.state})[:-keep])
 
     def adjust(our, their):
@@ -142,29 +177,35 @@ def _old_versions(example, ours, theirs):
 
 @ALLOWANCES.add(
     STORED,
-    "Only `force` replaces one that another client created. Ansible also does so for new labels.",
+    "Only `force` or another `template_driver` replaces one that another client created. Ansible "
+    "also does so for new labels.",
     stored("docker_secret", {"data": "1", "labels": {"a": "1"}}, "engine", data="precious"),
 )
 def _other_clients(example, ours, theirs):
     is_foreign = any(tool == "engine" for tool, *_ in example.state or ())
-    is_kept = converges(ours) and ours.first.state == ours.before
-    return ours if is_foreign and is_kept and example.args.get("labels") else theirs
+    names = {name for name, value in example.args.items() if value}
+    is_for_labels = "labels" in names and not names & {"force", "template_driver", "state"}
+    return ours if is_foreign and is_for_labels and _is_idle(ours) else theirs
 
 
 @ALLOWANCES.add(
     "`docker_swarm_service`",
     "An existing service needs no `image`, unless it would be recreated in the default mode. "
-    "Numbers and booleans in `env`, `command` and options become text. Ansible refuses these.",
+    "Numbers and booleans in `env`, `command` and options become text. Ansible refuses these, and "
+    "in check mode misses that a new service lacks `image`.",
     service({"image": None, "hostname": "one"}),
 )
 def _without_image(example, ours, theirs):
-    if example.args.get("image", "") is not None or not ours.before or not refused(theirs):
+    if example.args.get("image", "") is not None or not refused(theirs):
         return theirs
+    if not ours.before:
+        return theirs._replace(check=ours.check) if ours.check.failed else theirs
     image = ("web", *_CONTAINER, "Image")
     is_kept = ours.first.state.get(image) == ours.before[image]
-    if example.args.get("mode", "replicated") == "replicated":
-        is_kept = is_kept and ("web", "original") in ours.first.state
-    return ours if is_kept else theirs
+    is_default_mode = example.args.get("mode", "replicated") == "replicated"
+    if is_default_mode and ours.before["web", "Mode", "Name"] != "Replicated":
+        return ours if refused(ours) else theirs
+    return ours if is_kept and _applies_task(example, ours) else theirs
 
 
 @ALLOWANCES.add(
@@ -191,9 +232,26 @@ def _mode_changes(example, ours, theirs):
     is_affected = "networks" in args or args.get("replicas") == -1
     if not (is_affected and ours.check.returned.get("rebuilt") and theirs.first.failed):
         return theirs
-    mode = args.get("mode", "replicated").title().replace("-", "")
-    is_rebuilt = not ours.first.failed and ours.first.state.get(("web", "Mode", "Name")) == mode
-    return ours if is_rebuilt or refused(ours) else theirs
+    return ours if _applies_task(example, ours) else theirs
+
+
+@ALLOWANCES.add(
+    "`docker_swarm_service`",
+    "`user: \"\"` returns to the image's user, and `test: [NONE]` disables the image's health "
+    "check. Ansible applies these only together with another change.",
+    service({"user": ""}, user="1:2"),
+)
+def _ignored_settings(example, ours, theirs):
+    if example.module != "docker_swarm_service" or not (_is_idle(theirs) and converges(ours)):
+        return theirs
+    user, test = ("web", *_CONTAINER, "User"), ("web", *_CONTAINER, "Healthcheck", "Test")
+    expected = dict(ours.before)
+    if example.args.get("user") == "":
+        expected.pop(user, None)
+    if example.args.get("healthcheck") == {"test": ["NONE"]}:
+        expected[test] = ["NONE"]
+    is_reported = ours.check.changed and ours.first.changed
+    return ours if is_reported and ours.first.state == expected != ours.before else theirs
 
 
 @ALLOWANCES.add(
@@ -216,13 +274,15 @@ def _omitted_settings(example, ours, theirs):
     "`docker_swarm_service`",
     "Omitted options of `restart_config`, `update_config` and `rollback_config` have Docker's "
     "defaults, and a job runs all its tasks at once. Under Ansible, tasks are then never "
-    "restarted, a failing update continues, and a job runs one task at a time.",
+    "restarted, an update replaces all at once and continues if it fails, and a job runs one task "
+    "at a time.",
     Example("docker_swarm_service", {**SERVICE, "restart_config": {"max_attempts": 3}}),
 )
 def _defaults(example, ours, theirs):
     defaults = {
         "Condition": ("any", "none"),
         "Delay": (5 * 10**9, None),
+        "Parallelism": (1, None),
         "FailureAction": ("pause", "continue"),
         "Order": ("stop-first", "start-first"),
     }
@@ -238,10 +298,15 @@ def _defaults(example, ours, theirs):
 @ALLOWANCES.add(
     "`docker_swarm_service`",
     "A setting that is only spelled differently, or that equals Docker's default, is no change. "
-    "Ansible updates the service, which can restart its tasks.",
+    "Ansible updates the service, which can restart its tasks, and fails for a job's "
+    "`update_config`.",
     service({"stop_grace_period": "10s"}),
 )
 def _idle_changes(example, ours, theirs):
+    is_job = example.args.get("mode") == "replicated-job" and bool(ours.before)
+    if is_job and example.args.get("update_config") == {"parallelism": 1} and refused(theirs):
+        is_kept = ("web", "original") in ours.first.state and not ours.first.failed
+        return ours if is_kept and _applies_task(example, ours) else theirs
     is_service = example.module == "docker_swarm_service" and not example.args.get("force_update")
     return without_idle_changes(ours, theirs) if is_service else theirs
 

@@ -278,6 +278,7 @@ def service_examples(draw):
 @example(service({"logging": {"driver": "none"}}, logging=SETTINGS["logging"][0]))
 @example(service({"mode": "global", "limits": {"memory": "1K"}}))
 @example(service({"mode": "replicated-job"}, update_config=ROLLOUT))
+@example(service({"mode": "replicated-job", "update_config": ROLLOUT}, update_config=ROLLOUT))
 @example(service({"image": None}, mode="global"))
 @example(service({"env": ["B=1", "B=0"]}))
 @example(service({"env": "A=1,B=2"}))

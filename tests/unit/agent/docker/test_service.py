@@ -198,6 +198,25 @@ def test_force_update_increases_the_counter():
     assert desired(force_update=True).spec(updated_spec)["TaskTemplate"]["ForceUpdate"] == 2
 
 
+@pytest.mark.parametrize("param", ["update_config", "rollback_config"])
+def test_tasks_are_replaced_one_at_a_time_unless_parallelism_is_set(param):
+    key = param.title().replace("_", "")
+    for current in ({}, spec_of()):
+        assert desired(**{param: {"delay": "1s"}}).spec(current)[key]["Parallelism"] == 1
+    all_at_once = spec_of(**{param: {"parallelism": 0}})
+    assert desired(**{param: {"delay": "1s"}}).spec(all_at_once)[key]["Parallelism"] == 0
+
+
+@pytest.mark.parametrize(
+    ("first", "requested", "expected"), [(2, None, 2), (None, None, 6), (2, 3, 3)]
+)
+def test_a_job_keeps_its_limit_of_concurrent_tasks(first, requested, expected):
+    current = spec_of(mode="replicated-job", replicas=4, max_concurrent=first)
+    job = desired(mode="replicated-job", replicas=6, max_concurrent=requested)
+    assert job.spec(current)["Mode"]["ReplicatedJob"]["MaxConcurrent"] == expected
+    assert ("max_concurrent" in job.differences(current)) == bool(requested)
+
+
 def test_recreating_a_service_only_changes_its_mode():
     current_spec = spec_of(**ALL)
     new_spec = desired(mode="global").spec(current_spec)
