@@ -290,10 +290,10 @@ def _resources(deploy: Section) -> dict[str, Any] | None:
     limits, reservations = resources.section("limits"), resources.section("reservations")
     limits.allow_only(("cpus", "memory", "pids"))
     reservations.allow_only(("cpus", "memory", "generic_resources"))
-    # -1 means no limit, as does a missing value.
+    # -1 means no limit. It is sent as Docker sends it, so that a takeover restarts nothing.
     pids = limits.number("pids", -1)
     return without_none(
-        Limits=without_none(**_cpus_and_memory(limits), Pids=None if pids == -1 else pids) or None,
+        Limits=without_none(**_cpus_and_memory(limits), Pids=pids) or None,
         Reservations=without_none(
             **_cpus_and_memory(reservations), GenericResources=_generic_resources(reservations)
         )

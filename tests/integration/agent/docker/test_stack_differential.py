@@ -158,6 +158,7 @@ def compare(swarm, files):
 @given(stacks(files=1, settings=6) | stacks(files=2, settings=3))
 @example(Files(({"restart": "on-failure:3", "configs": ["one"], "environment": ["UNSET"]},)))
 @example(Files(({"deploy": {"update_config": {"monitor": "0s"}}, "cap_add": ["ALL", "KILL"]},)))
+@example(Files(({"deploy": {"resources": {"limits": {"pids": -1}}}},)))
 def test_deployments_agree(swarm, files):
     compare(swarm, files)
 
