@@ -40,7 +40,7 @@ SPEC = Spec(
         Param("checksum", "The expected SHA-1 of the content, in hex."),
         files.UNSAFE_WRITES,
         Param("size", "The content's size. Set by the controller.", type="int"),
-        Param("original_basename", "The name of src. Set by the controller."),
+        Param("original_basename", "The name of src; empty in a folder. Set by the controller."),
         Param(
             "content_follows",
             "Whether the request contains the content. Set by the controller, which first asks "
@@ -100,7 +100,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if not checksum:
         raise task.fail("copy needs src or content")
     dest = _destination(task, args["original_basename"])
-    return put(task, dest, checksum, content, args["original_basename"])
+    source = os.path.basename(dest) if args["original_basename"] == "" else None
+    return put(task, dest, checksum, content, source or args["original_basename"])
 
 
 def _verified(task: ModuleTask, content: IncomingContent, checksum: str) -> Iterator[bytes]:
@@ -187,7 +188,8 @@ def _destination(task: ModuleTask, name: Optional[str]) -> str:
     """Return the file that dest names, and create dest as a folder if it ends with /."""
     dest: str = task.args["dest"]
     ends_with_slash = dest.endswith("/")
-    if ends_with_slash or os.path.isdir(dest):
+    is_part_of_folder = name == ""  # its dest is exact
+    if (ends_with_slash or os.path.isdir(dest)) and not is_part_of_folder:
         if not name:
             raise task.fail(f"dest {dest} is a directory; with content, dest must name a file")
         if ends_with_slash and not os.path.isdir(dest) and not task.check:

@@ -63,11 +63,12 @@ def send(
     args = context.args if args is None else args
     if not args["dest"]:
         raise TaskFailed("dest is empty", at=context.task.at)
+    is_part = args.get("original_basename") == ""
     call_args = {
         **_common_args(args),
         **_file_args(context, content, source, args),
         "src": str(source) if source else None,
-        "original_basename": source.name if source else None,
+        "original_basename": "" if is_part else source and source.name,
         "content_follows": len(content.data) <= MAX_INLINE_SIZE,
     }
     result = context.call("copy", call_args, content.data if call_args["content_follows"] else b"")
@@ -196,7 +197,7 @@ def _send_tree(context: TaskContext, tree: Tree, destination: str) -> Iterator[R
         else:
             yield from pipeline.finish()
             path = Path(step.path)
-            file_args = {**args, "dest": path_on_node(step)}
+            file_args = {**args, "dest": path_on_node(step), "original_basename": ""}
             yield send(context, _content(context, path), path, file_args)
     yield from pipeline.finish()
 
@@ -218,7 +219,7 @@ def _small_files_args(
     """
     entries = []
     for content, source, dest in files:
-        entry = {"dest": dest, "original_basename": source.rpartition("/")[2]}
+        entry = {"dest": dest, "original_basename": ""}
         entries.append({**entry, **_file_args(context, content, source, context.args)})
     args = {**_common_args(context.args), "content_follows": True, "files": entries}
     return args, b"".join(file.content.data for file in files)
