@@ -103,7 +103,9 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     size = _quantity(task, "size", _SIZE, "b")
     is_included = _name_matcher(task, "patterns")
     is_excluded = _name_matcher(task, "excludes")
-    contains = _expression(task, args["contains"]) if args["contains"] is not None else None
+    # An empty expression matches any line. As in Ansible, it only filters a search for files.
+    has_contains = args["contains"] or (args["contains"] == "" and args["file_type"] == "file")
+    contains = _expression(task, args["contains"]) if has_contains else None
     matches: List[Dict[str, Any]] = []
     skipped: Dict[str, str] = {}
     examined = [0]
@@ -127,7 +129,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
                 continue
             if contains and not _matches_content(path, contains, args):
                 continue
-        elif args["contains"]:
+        elif contains:
             continue
         matches.append(_entry(path, info, args))
         if len(matches) == limit:
