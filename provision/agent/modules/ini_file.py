@@ -107,8 +107,10 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         )
     else:
         msg = ""
-    after = document.text()
-    result = editing.finish(task, before, before if after == text else after, msg, args["follow"])
+    after: Optional[str] = document.text()
+    if after in (text, before):
+        after, msg = before, ""
+    result = editing.finish(task, before, after, msg, args["follow"])
     return {**file_info.describe(args["path"]), **result, "msg": msg or "OK", "path": args["path"]}
 
 
@@ -132,7 +134,8 @@ def _add_section(
     options = [condition for condition in conditions if condition[0] != option]
     if option:
         if not args["exclusive"]:
-            values = values + [v for name, others in conditions if name == option for v in others]
+            required = [v for name, others in conditions if name == option for v in others]
+            values = [*(values or [None]), *required]
         options.append((option, list(dict.fromkeys(values))))
     document.add(args["section"], options)
     return "section and option added" if option else "only section added"

@@ -56,7 +56,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if part != text[start:stop]:
         try:
             content = (text[:start] + part + text[stop:]).encode(encoding, "surrogateescape")
-        except UnicodeError as error:
+        except (LookupError, UnicodeError) as error:  # an empty file decodes with any name
             raise task.fail(f"cannot write the file as {encoding}: {error}") from None
         after = editing.to_text(content)
     return dict(editing.finish(task, before, after, f"{count} replacements made"), rc=0)
