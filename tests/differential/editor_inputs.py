@@ -11,8 +11,13 @@ import re
 from hypothesis import strategies as st
 
 from tests.differential.comparison import Example, compare
-from tests.differential.differences.editors import DIFFERENCES
+from tests.differential.differences import editor_relatives, editors, editors_ini
 from tests.differential.folder import OWNERS, Folder, file, folder, link
+from tests.differential.rephrasing import Rephrasing
+
+DIFFERENCES = (*editors.DIFFERENCES, *editors_ini.DIFFERENCES, *editor_relatives.DIFFERENCES)
+REPHRASED = ("_more_patterns", "_other_encoding")
+"""The differences that `Rephrasing` removes, so that they must explain nothing."""
 
 PATH_PARAMS = ("path", "src", "dest", "sysctl_file")
 
@@ -74,15 +79,22 @@ def places(draw, module, args, contents, create=False):
     return Example(module, args, state)
 
 
-def check(machine, world, example):
-    """Compare the tools. Return the known difference that explains the example, if any."""
+def check(machine, world, example, literally=False):
+    """Compare the tools. Return the known difference that explains the example, if any.
+
+    Parameters:
+        literally: do not rephrase input that only provision accepts.
+    """
     args = {
         name: world.path(value) if name in PATH_PARAMS else value
         for name, value in example.args.items()
     }
     example = dataclasses.replace(example, args=args)
     world = FolderWithBackups(world.root.parents[3])
-    return compare(machine, world, example, _returned, DIFFERENCES)
+    if literally:
+        return compare(machine, world, example, _returned, DIFFERENCES)
+    known = [item for item in DIFFERENCES if item.explains.__name__ not in REPHRASED]
+    return compare(Rephrasing(machine, world.root), world, example, _returned, known)
 
 
 def _returned(result):

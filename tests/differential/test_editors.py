@@ -7,8 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.differential.comparison import Example, generated
-from tests.differential.differences.editors import DIFFERENCES
-from tests.differential.editor_inputs import check, flag, one, places, sometimes, texts
+from tests.differential.editor_inputs import DIFFERENCES, check, flag, one, places, sometimes, texts
 from tests.differential.folder import file
 
 pytestmark = pytest.mark.differential
@@ -168,7 +167,7 @@ def test_ini_file_agrees(machine, world, example):
 @generated(1)
 @given(_=st.none())
 def test_a_listed_difference_exists(machine, world, difference, _):
-    assert check(machine, world, difference.example) is difference
+    assert check(machine, world, difference.example, literally=True) is difference
 
 
 @pytest.mark.parametrize(
@@ -219,3 +218,25 @@ def test_ini_file_refuses_utf_16(machine, world, _):
     state = {"f": file("[a]\n".encode("utf-16"))}
     example = Example("ini_file", {"path": "f", "option": "x", "value": "1"}, state)
     assert check(machine, world, example) is None
+
+
+@generated(1)
+@given(_=st.none())
+def test_replace_refuses_an_unknown_encoding_for_an_empty_file(machine, world, _):
+    args = {"path": "f", "regexp": "^$", "replace": "x", "encoding": "none"}
+    check(machine, world, Example("replace", args, {"f": file()}))
+
+
+def test_ini_file_adds_a_section_with_a_bare_option_in_one_run(machine, world):
+    world.reset({"f": file(b"[b]\n")})
+    args = {"path": world.path("f"), "section": "a", "option": "x", "exclusive": False}
+    args |= {"allow_no_value": True, "section_has_values": [{"option": "x", "value": "1"}]}
+    machine.provision("ini_file", args)
+    assert world.snapshot()["f"].content == b"[b]\n[a]\nx\nx = 1\n"
+    assert not machine.provision("ini_file", args)["changed"]
+
+
+def test_ini_file_reports_no_removal_from_an_empty_file(machine, world):
+    world.reset({"f": file()})
+    result = machine.provision("ini_file", {"path": world.path("f"), "state": "absent"})
+    assert (result["changed"], result["msg"]) == (False, "OK")
