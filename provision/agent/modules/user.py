@@ -235,30 +235,37 @@ def _differences(task: ModuleTask, account: Any) -> List[str]:
             options += ["-g", args["group"]]
     if args["groups"] is not None:
         options += _group_options(args, account)
-    for key, option, field in (
-        ("comment", "-c", "pw_gecos"),
-        ("shell", "-s", "pw_shell"),
-        ("home", "-d", "pw_dir"),
-    ):
+    for key, option, field in (("comment", "-c", "pw_gecos"), ("shell", "-s", "pw_shell")):
         if args[key] is not None and (account is None or getattr(account, field) != args[key]):
             options += [option, args[key]]
-            if key == "home" and account is not None and args["move_home"]:
-                options += _move_options(task, account.pw_dir, args["home"])
+    home = args["home"]
+    # usermod drops a slash at the end, so the account would differ in every run.
+    if home is not None and (account is None or _trimmed(account.pw_dir) != _trimmed(home)):
+        options += ["-d", home]
+        if account is not None and args["move_home"]:
+            options += _move_options(task, account.pw_dir, home)
     return options
+
+
+def _trimmed(path: str) -> str:
+    return path.rstrip("/") or path[:1]
 
 
 def _move_options(task: ModuleTask, old: str, new: str) -> List[str]:
     """Check the new home first, because usermod changes the account even if it cannot move."""
-    if not os.path.exists(new):
+    if not os.path.exists(old) or task.check:
+        return []  # In check mode, an earlier task could have made room.
+    parent = os.path.dirname(_trimmed(new)) or "/"
+    if not os.path.isdir(parent):
+        reason = f"because there is no directory {parent}; create it first with the file module"
+    elif not os.path.exists(new):
         return ["-m"]
-    if not os.path.exists(old) or os.path.samefile(old, new):
+    elif os.path.samefile(old, new):
         return []
-    if task.check:
-        return []  # An earlier task could have made room.
+    else:
+        reason = "which exists; choose another path, or omit move_home to use it as it is"
     raise task.fail(
-        f"cannot move the home directory {old} to {new}, which exists; choose another path, or "
-        "omit move_home to use it as it is",
-        name=task.args["name"],
+        f"cannot move the home directory {old} to {new}, {reason}", name=task.args["name"]
     )
 
 
