@@ -75,9 +75,8 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         )
     # cron ignores a table whose last line has no line end.
     changed = lines != old_lines or (bool(before) and not before.endswith(("\n", "\r")))
-    while lines and not lines[-1]:
-        lines.pop()
-    after = "".join(line + "\n" for line in lines)
+    text = "\n".join(lines)
+    after = text.rstrip("\n") + "\n" if text else ""
     result: Dict[str, Any] = {
         "changed": changed,
         "jobs": [line[len(_NAME_PREFIX) :] for line in lines if line.startswith(_NAME_PREFIX)],
@@ -104,7 +103,8 @@ def _validate(task: ModuleTask) -> None:
     for name in ("name", "job", "user", *_TIME_FIELDS):
         if "\n" in (args[name] or ""):
             raise task.fail(f"{name} must not contain newlines, because cron reads line by line")
-    if (args["insertafter"] or args["insertbefore"]) and not args["env"]:
+    is_placed = args["state"] == "present" and (args["insertafter"] or args["insertbefore"])
+    if is_placed and not args["env"]:
         raise task.fail("insertafter and insertbefore only place variables: add env=true")
     if args["env"] and _variable_name(args["name"] + "=") != args["name"]:
         raise task.fail(f"'{args['name']}' is not a variable's name: remove spaces, # and =")
@@ -172,10 +172,14 @@ def _edit_job(args: Dict[str, Any], lines: List[str]) -> List[str]:
     new_lines = list(lines)
     if lines[starts[0] : starts[0] + 2] != entry:
         for start in reversed(starts):
-            # If someone has deleted the job, the next line may be the name of another job.
-            has_job = start + 1 < len(lines) and not lines[start + 1].startswith(_NAME_PREFIX)
+            has_job = start + 1 < len(lines) and _can_be_job(lines[start + 1])
             new_lines[start : start + (2 if has_job else 1)] = entry
     return new_lines
+
+
+def _can_be_job(line: str) -> bool:
+    """If someone has deleted a job, a variable or another job's name may follow its name."""
+    return not line.startswith(_NAME_PREFIX) and not _variable_name(line)
 
 
 def _job_line(args: Dict[str, Any]) -> str:
