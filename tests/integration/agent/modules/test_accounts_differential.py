@@ -27,7 +27,8 @@ from tests.differential.accounts import (
     with_keys,
 )
 from tests.differential.comparison import Difference, Example, compare, generated
-from tests.differential.differences.accounts import DIFFERENCES
+from tests.differential.differences import accounts as user_and_group
+from tests.differential.differences import authorized_key, cron
 from tests.differential.machine import Machine, Result
 from tests.integration.agent.modules import accounts_examples
 from tests.integration.agent.modules.accounts_world import (
@@ -38,6 +39,7 @@ from tests.integration.agent.modules.accounts_world import (
 
 pytestmark = [pytest.mark.node, pytest.mark.differential]
 
+DIFFERENCES = (*user_and_group.DIFFERENCES, *authorized_key.DIFFERENCES, *cron.DIFFERENCES)
 RETURNED = {
     "user": ("uid", "group", "home", "shell", "comment", "ssh_key_file", "ssh_public_key"),
     "group": ("name", "state", "gid"),
@@ -110,6 +112,7 @@ PINNED = {
     "a name with a hyphen converges": job(accounts(), env=True, name="MY-VAR"),
     "a name with a space fails": job(accounts(), env=True, name="A B"),
     "insertafter needs env": job(with_jobs(TWO_VALUES), insertafter="MAILTO"),
+    "a removal ignores insertafter": job(with_jobs(TWO_VALUES), insertafter="A", state="absent"),
     "an empty file keeps its mode": job(with_jobs("", "600")),
     "a link stays": job(accounts() | {CRON_FILE: link("/srv/pd/a"), "/srv/pd/a": file()}),
     "a file has Latin-1": job(with_jobs("# caf\udce9\n"), backup=True),
@@ -125,6 +128,21 @@ def test_the_tools_agree_exactly(agree: Agree, name: str) -> None:
 @pytest.mark.parametrize("difference", DIFFERENCES, ids=lambda difference: difference.text[:40])
 def test_a_listed_difference_still_exists(agree: Agree, difference: Difference) -> None:
     assert agree(difference.example) is difference
+
+
+def test_a_home_is_not_moved_below_a_missing_directory(agree: Agree) -> None:
+    difference = agree(user(accounts(), home="/srv/pd/a/b", move_home=True))
+    assert difference and "move_home" in difference.text
+
+
+def test_a_name_without_its_job_does_not_remove_a_variable(agree: Agree) -> None:
+    difference = agree(job(with_jobs('#Ansible: x\nMAILTO="a"\n'), state="absent"))
+    assert difference and "edited by hand" in difference.text
+
+
+def test_a_home_that_ends_with_a_slash_converges(agree: Agree) -> None:
+    difference = agree(user(accounts(), home=HOME + "/"))
+    assert difference and "ends with a slash" in difference.text
 
 
 @generated(40)
