@@ -244,15 +244,22 @@ def _refuse_hard_link(pinned_path: str) -> None:
     if not stat.S_ISREG(info.st_mode) or info.st_nlink == 1:
         return
     path = _real_name(pinned_path)
-    with contextlib.suppress(OSError):
-        user = os.stat(os.path.dirname(path)).st_uid
-        if user not in (0, os.geteuid(), info.st_uid):
-            raise ModuleFailed(
-                f"{path} is a hard link in a directory of {_user_name(user)} to a file of "
-                f"{_user_name(info.st_uid)}; remove it, or run the task with become_user: "
-                f"{_user_name(user)}",
-                path=path,
-            )
+    user = foreign_folder_owner(path, info.st_uid)
+    if user:
+        raise ModuleFailed(
+            f"{path} is a hard link in a directory of {user} to a file of "
+            f"{_user_name(info.st_uid)}; remove it, or run the task with become_user: {user}",
+            path=path,
+        )
+
+
+def foreign_folder_owner(path: str, owner: int) -> Optional[str]:
+    """Return the user who could plant a hard link at ``path`` to a file of ``owner``, if any."""
+    try:
+        user = os.stat(os.path.dirname(path) or ".").st_uid
+    except OSError:
+        return None
+    return None if user in (0, os.geteuid(), owner) else _user_name(user)
 
 
 def _refusal_of(link: int) -> ModuleFailed:

@@ -34,7 +34,9 @@ SPEC = Spec(
             type="bool",
             default=False,
         ),
-        Param("follow", "Follow a link at path.", type="bool", default=True),
+        Param(
+            "follow", "Follow a link at path, and at a hard link's src.", type="bool", default=True
+        ),
         Param("modification_time", "'preserve', 'now' or a time in modification_time_format."),
         Param("modification_time_format", "The format, as for strftime.", default="%Y%m%d%H%M.%S"),
         Param("access_time", "'preserve', 'now' or a time in access_time_format."),
@@ -309,8 +311,7 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
                 path=path,
                 src=src,
             )
-        if not missing if args["follow"] else before != "absent":
-            permissions.validate(args, task.check)
+        _validate_link_attributes(task, before, missing)
         change.becomes("link")
         if before == "link":
             change.before["src"] = os.readlink(path)
@@ -323,6 +324,14 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
                 os.rmdir(name)
         _link_atomically(task, path, lambda name: os.symlink(src, name))
     _apply_attributes(task, path, change)
+
+
+def _validate_link_attributes(task: ModuleTask, before: str, is_dangling: bool) -> None:
+    args = task.args
+    if not is_dangling if args["follow"] else before != "absent":
+        permissions.validate(args, task.check)
+    elif not args["follow"]:  # a link has an owner, but no mode
+        permissions.validate({"owner": args["owner"], "group": args["group"]}, task.check)
 
 
 def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change) -> None:
@@ -345,6 +354,9 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
     is_other_link = before == "link" and not os.path.samestat(os.lstat(src), os.lstat(path))
     if before == "absent" or is_other_link or is_other_file:
         _refuse_trailing_slash(task, path, before)
+        if args["follow"] and os.path.islink(src) and os.path.isfile(src):
+            src = safe_path.resolve(src)
+        _refuse_foreign_folder(task, path, src)
         change.becomes("hard")
         if task.check:
             return
@@ -352,6 +364,20 @@ def _ensure_hard_link(task: ModuleTask, path: str, before: str, change: _Change)
         with safe_path.pinned_name(src) as source:
             _link_atomically(task, path, lambda name: os.link(source, name))
     _apply_attributes(task, path, change)
+
+
+def _refuse_foreign_folder(task: ModuleTask, path: str, src: str) -> None:
+    """Refuse a hard link whose attributes ``safe_path`` would not let the task set afterward."""
+    user = safe_path.foreign_folder_owner(path, os.lstat(src).st_uid)
+    if user and file_info.state_of(src) in ("file", "hard"):
+        planned = _Change(src, "")
+        _apply_attributes(ModuleTask(task.args, check=True), src, planned)
+        if planned.changed:
+            raise task.fail(
+                f"refusing to change {src} through a hard link in a directory of {user}; set its "
+                f"attributes in a task of their own, or run the task with become_user: {user}",
+                path=path,
+            )
 
 
 def _refuse_trailing_slash(task: ModuleTask, path: str, before: str) -> None:
