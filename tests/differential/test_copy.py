@@ -158,8 +158,18 @@ def test_copies_on_the_node_agree(machine, tmp_path, case):
 @pinned("copy", {"backup": True}, f=file(b"x"), new=file(mode=0o4755, owner=OWNERS[-1]))
 @pinned("copy", {"src": "@/d/"}, **{"d/f": file(), "d/up": link("nothing")})
 @pinned("copy", {"src": "@/e", "dest": "@/f"}, e=folder(), f=file())
+@pinned("copy", {"src": "@/d", "force": False}, **{"d/f": file(), "new/d/f": folder()})
 def test_copies_from_the_controller_agree(tasks, tmp_path, case):
     agree(tasks, tmp_path, case)
+
+
+@pytest.mark.parametrize("others", [{}, {"d/g": file()}], ids=["alone", "in a batch"])
+def test_a_file_of_a_folder_is_not_put_into_a_folder_of_its_name(tasks, world, others):
+    world.reset({"d/f": file(), "new/f": folder(), **others})
+    before = world.snapshot()
+    result = tasks.provision("copy", {"src": world.path("d/"), "dest": world.path("new")})
+    assert "new/f is a directory, not a file" in result["msg"]
+    assert world.snapshot() == before
 
 
 @generated(10)

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tests.differential import trees
 from tests.differential.comparison import Example, compare, generated
 from tests.differential.differences.files import DIFFERENCES, KNOWN
-from tests.differential.folder import file, folder
+from tests.differential.folder import OWNERS, file, folder, link
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
 pytestmark = pytest.mark.differential
@@ -49,7 +49,8 @@ examples = st.builds(
 
 
 def pinned(args):
-    return example(case=Example("file", args, {"f": file(), "d": folder(0o3775), "d/f": file()}))
+    state = {"f": file(), "d": folder(0o3775), "d/f": file(), "to f": link("@/f")}
+    return example(case=Example("file", args, state))
 
 
 def returned(result):
@@ -66,6 +67,8 @@ def returned(result):
 @pinned({"path": "@/f/", "state": "absent"})
 @pinned({"path": "@/f", "src": "@/new", "state": "link", "force": True, "group": "no such name"})
 @pinned({"path": "@/new", "src": "@/f", "state": "link", "follow": False, "mode": "0999"})
+@pinned({"path": "@/new", "src": "@/f", "state": "link", "follow": False, "owner": "no such name"})
+@pinned({"path": "@/new", "src": "@/to f", "state": "hard"})
 @pinned({"path": "@/d/", "state": "touch"})
 @pinned({"path": "@/new", "state": "directory", "modification_time": "201901020304.05"})
 @pinned({"path": "@/d", "recurse": True, "modification_time": "201901020304.05"})
@@ -80,6 +83,16 @@ def test_file_agrees(machine, tmp_path, case):
 def test_a_listed_difference_exists(machine, tmp_path, difference):
     tree = Tree(tmp_path)
     assert compare(Rooted(machine, tree), tree, difference.example, returned, KNOWN) is difference
+
+
+@pytest.mark.skipif(len(OWNERS) == 1, reason="only root can give a folder to another user")
+def test_a_refused_hard_link_replaces_nothing(machine, world):
+    world.reset({"f": file(), "d": folder(owner=OWNERS[-1]), "d/f": file(b"precious")})
+    before = world.snapshot()
+    args = {"path": world.path("d/f"), "src": world.path("f"), "state": "hard", "force": True}
+    assert "become_user" in machine.provision("file", {**args, "mode": "0600"})["msg"]
+    assert world.snapshot() == before
+    assert machine.provision("file", {**args, "mode": "0644"})["changed"]
 
 
 @generated(40)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tests.differential import trees
 from tests.differential.comparison import Example, compare, generated
-from tests.differential.differences.files import DIFFERENCES, KNOWN
+from tests.differential.differences.find import DIFFERENCES, KNOWN
 from tests.differential.folder import FUTURE, PAST, file
 from tests.differential.trees import FILES, FOLDERS, LINKS, MISSING, Rooted, Tree, mostly, paths
 
@@ -96,15 +96,14 @@ def agree(machine, folder, case):
     return compare(Rooted(machine, tree), tree, case, returned, KNOWN)
 
 
-@pytest.mark.parametrize(
-    "difference", [d for d in DIFFERENCES if d.subject in ("`find`", "`stat`")]
-)
+@pytest.mark.parametrize("difference", DIFFERENCES)
 def test_a_listed_difference_exists(machine, tmp_path, difference):
     assert agree(machine, tmp_path, difference.example) is difference
 
 
 @generated(50)
 @given(case=searches)
+@example(case=Example("find", {"paths": "@/", "file_type": "any", "contains": ""}, {"f": file()}))
 def test_find_agrees(machine, tmp_path, case):
     agree(machine, tmp_path, case)
 
