@@ -119,7 +119,7 @@ def _definition(
     # A registration replaces the previous one, so repeat the settings that the task omits.
     existing = {
         key: current[key]
-        for key in ("Port", "Address", "Tags", "Meta", "Weights")
+        for key in ("Port", "Address", "Tags", "Meta", "Weights", "EnableTagOverride")
         if current and current.get(key)
     }
     return dict(existing, **{key: value for key, value in requested.items() if value is not None})

@@ -40,7 +40,13 @@ def _odd_keys(example, ours, theirs):
         return theirs
     key, args = example.args["key"], example.args
     if key.startswith("/") and "value" not in args and "state" not in args:
-        return ours if converges(ours) and ours.first.state == ours.before else theirs
+        entries = [(name, entry[0]) for name, entry in ours.before.items()]
+        if args.get("recurse"):
+            data = [entry for entry in entries if entry[0].startswith(key[1:])]
+        else:
+            data = next((entry for entry in entries if entry[0] == key[1:]), None)
+        is_read = converges(ours) and ours.first.returned == {"data": data}
+        return ours if is_read and ours.first.state == ours.before else theirs
     is_odd = re.search(r"//|(^|/)\.\.?(/|$)", key) or (not key and args.get("state") == "absent")
     return ours if is_odd and refused(ours) else theirs
 
@@ -48,7 +54,8 @@ def _odd_keys(example, ours, theirs):
 @ALLOWANCES.add(
     "`consul_kv`",
     "A task fails if another session holds the key to `acquire`, or if `cas` does not match the "
-    "key to delete. Ansible reports success without the lock, and deletes the key.",
+    "key to delete or is combined with `recurse`. Ansible reports success without the lock, and "
+    "deletes the keys.",
     _key({"state": "absent", "cas": "1"}),
 )
 def _conflicts(example, ours, theirs):
@@ -57,7 +64,9 @@ def _conflicts(example, ours, theirs):
     args = example.args
     holder = ours.before.get(args["key"], (None,) * 3)[2]
     is_held = args.get("state") == "acquire" and holder not in (None, args["session"])
-    return ours if is_held or (args.get("state") == "absent" and "cas" in args) else theirs
+    is_stale = args.get("cas") != "current" and args["key"] in ours.before
+    is_guarded = args.get("state") == "absent" and "cas" in args
+    return ours if is_held or (is_guarded and (is_stale or args.get("recurse"))) else theirs
 
 
 @ALLOWANCES.add(
@@ -94,13 +103,18 @@ def _flags(example, ours, theirs):
     before, after = ours.before.get(key), ours.first.state.get(key)
     if not str(args.get("flags", 0)).isdigit():
         return ours if refused(ours) else theirs
-    if not before or after[1] != int(args.get("flags", before[1])):
+    if not (before and after) or after[1] != int(args.get("flags", before[1])):
         return theirs
     if after[1] != before[1] and theirs.first.state == theirs.before and not theirs.first.failed:
         theirs = theirs._replace(first=replace(theirs.first, changed=True))
-    return each_setting(
-        ours, theirs, lambda name, our, their: name == key and our[::2] == their[::2]
-    )
+
+    def with_our_flags(our, their):
+        if key not in our.state or key not in their.state:
+            return their
+        value, _, holder = their.state[key]
+        return replace(their, state={**their.state, key: (value, our.state[key][1], holder)})
+
+    return each_step(ours, theirs, with_our_flags)
 
 
 @ALLOWANCES.add(
@@ -128,7 +142,7 @@ def _structures(example, ours, theirs):
             ours,
             each_step(ours, theirs, adjust),
             lambda name, our, their: (
-                our and their and (our[0], their[0], our[2]) == (text, str(value), their[2])
+                our and their and (our[0], their) == (text, (str(value), *our[1:]))
             ),
         )
         if ours.first.state.get(key, (None,))[0] == text
@@ -177,8 +191,8 @@ def _datacenters(example, ours, theirs):
 
 @ALLOWANCES.add(
     "`consul`",
-    "A registration keeps the port, address, tags, metadata and weights that the task omits, and "
-    "stores `notes` and `timeout` with any check. Ansible drops them.",
+    "A registration keeps the service's settings that the task omits, and stores `notes` and "
+    "`timeout` with any check. Ansible drops them, and ignores a change of only `service_address`.",
     Example(
         "consul",
         {"service_name": "web", "tags": ["a"]},
@@ -199,6 +213,16 @@ def _omitted_settings(example, ours, theirs):
         is_omitted = key[0] == args["service_name"] and params.get(key[1]) not in args
         return is_omitted and our == ours.before.get(key)
 
+    address = (args["service_name"], "Address")
+    is_moved = (
+        ours.first.state.get(address) == args.get("service_address", "") != ours.before.get(address)
+    )
+    if is_moved and not (theirs.first.failed or theirs.first.changed):
+        state = {**theirs.first.state, address: args["service_address"]}
+        first, second = replace(theirs.first, changed=True), theirs.second
+        theirs = theirs._replace(
+            first=replace(first, state=state), second=replace(second, state=state)
+        )
     return each_setting(ours, theirs, is_kept)
 
 

@@ -264,6 +264,10 @@ def test_consul_kv(run, case):
 def is_creatable(call):
     """Return whether the tool can create this starting state. The reference refuses some."""
     tool, module, args = call
+    if args.get("local") and any(
+        "datacenters" in entry for entry in args.get("service_identities", ())
+    ):
+        return False  # Consul refuses this
     lacks_unit = module == "consul_agent_check" and "90" in (args.get("ttl"), args.get("interval"))
     return tool == "provision" or not (
         lacks_unit or {"valid_datacenters", "check_name"} & set(args)
@@ -332,7 +336,13 @@ CHECK_TYPES = [
     {"tcp": ["127.0.0.1:1"], "interval": ["1m", "90"]},
     {"http": ["http://127.0.0.1:1/"], "interval": ["1m"]},
 ]
-WEB = (("provision", "consul_agent_service", {"name": "web", "meta": {"a": "1"}}),)
+WEB = (
+    (
+        "provision",
+        "consul_agent_service",
+        {"name": "web", "meta": {"a": "1"}, "enable_tag_override": True},
+    ),
+)
 SERVICES = ["web", "web", "web-2"]
 
 
