@@ -86,6 +86,7 @@ def test_one_file_agrees(compare, files):
 @example(Files(({"ports": ["80:80"], "dns": "10.0.0.1"}, {"ports": ["80:81"], "dns": "10.0.0.2"})))
 @example(Files(({"secrets": ["two"]}, {}), ({}, {"secrets": {"two": {"file": "one.txt"}}})))
 @example(Files(({"dns": "10.0.0.1"}, {"environment": {"A": Plain("2024-01-02")}})))
+@example(Files(({"stop_grace_period": 10}, {"stop_grace_period": "5s"})))
 def test_merged_files_agree(compare, files):
     compare(files)
 

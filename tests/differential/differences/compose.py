@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import json
 import re
-import shlex
 import subprocess
 import tempfile
 from dataclasses import replace
+from functools import reduce
 from pathlib import Path
 
 from tests.differential.comparison import Difference
@@ -21,6 +21,7 @@ _ONLY_DOCKER_REFUSES = {
     r"must be a string, number or null": r"(?i)Plain\('(true|false|\d{4}-\d\d-\d\d.*?)'\)",
     r"Does not match format 'duration'": r"'1d'",
     r"test and disable|has a test and is disabled": r"\['NONE'\]",
+    r"(ports|volumes) array items\S+ must be unique": r"('target': [^,}]+)[^\]]+\1",
     r"contains whitespaces": r"A (\\r)?\\n",
 }
 """Docker's message, and what the files contain if provision accepts them."""
@@ -30,7 +31,6 @@ _KEYS = {
     "Dir": "working_dir",
     "Command": "entrypoint",
     "Args": "command",
-    "Test": "disable",
     "MaxReplicas": "max_replicas_per_node",
 }
 """The keys of Compose files that are not named like their setting."""
@@ -41,11 +41,31 @@ def _name(setting):
     return setting.path.rpartition("/")[2]
 
 
+def _translated(files):
+    with tempfile.TemporaryDirectory() as folder:
+        return translate(files.write(Path(folder)))
+
+
+def _alone(files, service):
+    """Return the settings that provision reads from a single file with this service."""
+    return _translated(replace(files, services=(service,), declarations=()))
+
+
+def _keys(service):
+    """Return the keys of a service with their values, and those of ``deploy`` one by one."""
+    deploy = [("deploy", {key: value}) for key, value in service.get("deploy", {}).items()]
+    return [*service.items(), *deploy]
+
+
 def _accepts_more(files, ours, theirs):
     if ours.path != REFUSED or ours.value:
         return False
-    wrong_value = "duration|size|EOF found|(delay|window) must be a string"
-    is_overridden = len(files.services) > 1 and re.search(wrong_value, theirs.value)
+    wrong_value = "duration|size|EOF found|must be a string$"
+    is_overridden = re.search(wrong_value, theirs.value) and any(
+        re.search("not a (duration|size|command)", _alone(files, {key: value}).get(REFUSED, ""))
+        for service in files.services[:-1]
+        for key, value in _keys(service)
+    )
     return is_overridden or any(
         re.search(message, theirs.value) and re.search(content, repr(files))
         for message, content in _ONLY_DOCKER_REFUSES.items()
@@ -53,8 +73,20 @@ def _accepts_more(files, ours, theirs):
 
 
 def _refuses_more(files, ours, theirs):
-    reasons = r"^'127\.0\.0\.1:.* has an address|'r' is not an option| twice$|has two \w+ at"
-    return ours.path == REFUSED and re.search(reasons, ours.value or "")
+    message = (ours.path == REFUSED and ours.value) or ""
+    if message.endswith(" twice"):
+        alone = [_alone(files, {"ports": ports}) for ports in files.values("ports")]
+        return any(settings.get(REFUSED, "").endswith(" twice") for settings in alone)
+    if match := re.search("has two volumes at (.*)", message):
+        return any(
+            sum(match[1] in (v.split(":") if isinstance(v, str) else v.values()) for v in volumes)
+            > 1
+            for volumes in files.values("volumes")
+        )
+    if match := re.search("has two (secrets|configs) at (.*)", message):
+        entries = [e for entries in files.values(match[1]) for e in entries if isinstance(e, dict)]
+        return len({entry["source"] for entry in entries if entry["target"] == match[2]}) > 1
+    return re.search(r"^'127\.0\.0\.1:.* has an address|'r' is not an option", message)
 
 
 def _interpolates_like_a_shell(files, ours, theirs):
@@ -123,18 +155,37 @@ def _leaves(value, key):
 
 def _overrides_with_empty(files, ours, theirs):
     name, later = _name(ours), files.services[1:]
-    if ours.path == REFUSED:
-        name = "Test" if "is disabled" in (theirs.value or "") else ""
     if "/Env/" in ours.path:
-        return ours.value == "" and any("environment" in s or "env_file" in s for s in later)
-    key = _KEYS.get(name) or re.sub("(?<=.)([A-Z])", r"_\1", name).lower()
+        return bool(later) and ours.value == "" == _last_variable(files, ours.path)
+    flags = [flag not in _EMPTY for flag in files.values("healthcheck", "disable")]
+    if any(flags) and not flags[-1]:
+        if ours.path == REFUSED:
+            return ours.value is None and "is disabled" in theirs.value
+        if "/Healthcheck/" in ours.path:
+            check = reduce(_merged, files.values("healthcheck"))
+            return ours.value == _alone(files, {"healthcheck": check}).get(ours.path)
+    key = _KEYS.get(name) or _snake_case(name)
     if "/Ulimits/" in ours.path:
         key = ours.path.split("/")[-2]
+    if section := re.search("(Update|Rollback)Config|RestartPolicy", ours.path):
+        later = [service.get("deploy", {}).get(_snake_case(section[0])) for service in later]
     values = [leaf for service in later for leaf in _leaves(service, key)]
     if name in ("Command", "Args") and values and isinstance(values[-1], str):
-        values = [shlex.split(values[-1], comments=True)]
-    is_empty = ours.value is None or (name == "Test" and theirs.value == ["NONE"])
-    return is_empty and any(value in _EMPTY for value in values)
+        values = [re.sub("#.*", "", values[-1]).strip()]
+    return ours.value is None and bool(values) and values[-1] in _EMPTY
+
+
+def _snake_case(name):
+    return re.sub("(?<=.)([A-Z])", r"_\1", name).lower()
+
+
+def _last_variable(files, path):
+    """Return the value that the last file which sets a variable gives to it."""
+    value = None
+    for service in files.services:
+        keys = service.keys() & {"environment", "env_file"}
+        value = _alone(files, {key: service[key] for key in keys}).get(path, value)
+    return value
 
 
 def _replaces_entries(files, ours, theirs):
@@ -202,17 +253,20 @@ def _merges_declarations(files, ours, theirs):
     declared = r"^networks/|/Networks/|/Mounts/.*/(Source$|VolumeOptions/)"
     if not re.search(declared, ours.path) or len(files.declarations) < 2:
         return False
-    merged = {}
+    merged, last = {}, {"networks": {}, "volumes": {}}
     for declarations in files.declarations:
         for part in ("networks", "volumes"):
             for key, entry in declarations.get(part, {}).items():
+                last[part][key] = entry
                 labels = (entry or {}).get("labels", {})
                 if isinstance(labels, list):
                     labels = dict(f"{text}=".split("=")[:2] for text in labels)
                 merged = _merged(merged, {part: {key: entry and {**entry, "labels": labels}}})
-    with tempfile.TemporaryDirectory() as folder:
-        expected = translate(replace(files, declarations=(merged,)).write(Path(folder)))
-    return bool(merged) and expected.get(ours.path) == ours.value
+    expected, unmerged = (
+        _translated(replace(files, declarations=(declarations,))).get(ours.path)
+        for declarations in (merged, last)
+    )
+    return ours.value == expected != unmerged
 
 
 def _versions_content(files, ours, theirs):
@@ -243,8 +297,8 @@ IN_FILES = (
     Difference(
         "Compose: accepted input",
         "provision accepts what has one evident meaning: `true` or a date without quotes as a "
-        "variable or label, `1d`, a wrong value that a later file replaces, and newer keys such as "
-        "`content` of a config. Docker refuses these.",
+        "variable or label, `1d`, a repeated entry, a wrong value that a later file replaces, and "
+        "newer keys such as `content` of a config. Docker refuses these.",
         Files(({"environment": {"A": Plain("true")}},)),
         _accepts_more,
     ),
