@@ -32,7 +32,9 @@ def reasons_to_keep(example, ours, theirs):
         return set()
     if theirs.check.failed or args["state"] == "absent":
         return set()
-    if theirs.first.failed and "memoryswap" not in theirs.first.result["msg"]:
+    # Ansible's needless recreation can fail on an invalid setting that the task ignores.
+    refused = theirs.first.failed and NAME in theirs.first.state
+    if refused and "memoryswap" not in theirs.first.result["msg"]:
         return set()
     before, after = map(_without_hostname_alias, (ours.before, ours.first.state))
     old, diff = before[NAME], theirs.check.result["diff"]
