@@ -30,8 +30,8 @@ Changes = Dict[str, Tuple[Any, Any]]
 
 def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
     """Return the arguments with ``env_file`` merged into ``env``. Raises ModuleFailed."""
-    if args["state"] == "absent":  # no setting is needed, and env_file may already be gone
-        return dict(args)
+    if args["state"] == "absent":  # no other setting is checked; env_file may already be gone
+        return dict(args, labels=text_values(args["labels"], "labels"))
     files = [args["env_file"]] if args["env_file"] else []
     env = None if args["env"] is None else text_values(args["env"], "env")
     return dict(args, env=with_env_files("env_file", env, files))

@@ -65,6 +65,10 @@ def _fails_earlier(example, ours, theirs):
 
 def _ambiguous_value(example, ours, theirs):
     labels = example.args.get("labels")
+    if example.module == "docker_container" and example.args["state"] == "absent":
+        values = labels.values() if isinstance(labels, dict) else ()
+        if any(isinstance(value, bool | float) for value in values):
+            return _refuses(ours, "quotes")
     return (
         isinstance(labels, dict)
         and any(value is None or isinstance(value, list) for value in labels.values())
@@ -191,7 +195,8 @@ DIFFERENCES = (
     Difference(
         "`docker_container`, `docker_volume`, `docker_network`",
         "A label whose value is null, a list or a dictionary is refused. Ansible stores Python's "
-        "spelling, such as `None`, and may recreate the object for it.",
+        "spelling, such as `None`, and may recreate the object for it. It checks no label "
+        "when it removes a container.",
         Example("docker_volume", {"name": "df-data", "labels": {"app": None}}),
         _ambiguous_value,
     ),
