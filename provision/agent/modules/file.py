@@ -328,7 +328,8 @@ def _ensure_link(task: ModuleTask, path: str, before: str, change: _Change) -> N
 
 def _validate_link_attributes(task: ModuleTask, before: str, is_dangling: bool) -> None:
     args = task.args
-    if not is_dangling if args["follow"] else before != "absent":
+    applies_to_existing_path = not is_dangling if args["follow"] else before != "absent"
+    if applies_to_existing_path:
         permissions.validate(args, task.check)
     elif not args["follow"]:  # a link has an owner, but no mode
         permissions.validate({"owner": args["owner"], "group": args["group"]}, task.check)
