@@ -141,7 +141,8 @@ def test_a_shared_namespace_is_compared_by_id(fake):
     assert planned_actions(fake, "c", container, network_mode="container:vpn") == []
 
 
-def test_rw_is_the_default_mode_of_a_volume() -> None:
-    container = {"Config": {}, "HostConfig": {"Binds": ["/a:/b:rw"]}}
+@pytest.mark.parametrize("bind", ["/a:/b:rw", "/a:/b"])
+def test_rw_is_the_default_mode_of_a_volume(bind: str) -> None:
+    container = {"Config": {}, "HostConfig": {"Binds": [bind]}}
     assert differences(container, arguments(volumes=["/a:/b"]), {}) == {}
     assert differences(container, arguments(volumes=["/a:/b:ro"]), {}) != {}
