@@ -13,6 +13,7 @@ import click
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.inventory import configured_inventory, default_sources, sources_option
+from provision.cli.variables import extra_vars_option, parse_extra_vars
 from provision.cli.vault_passwords import vault_from
 from provision.errors import PlaybookError, UsageError
 
@@ -36,6 +37,9 @@ _COMMANDS = frozenset({"command", "raw", "script", "shell"})
 @click.option("-f", "--forks", type=click.IntRange(1), metavar="N",
               help="Number of hosts to run on in parallel. [default: 50]")  # fmt: skip
 @click.option("-o", "--one-line", is_flag=True, help="Print one line per host.")
+@click.option("-C", "--check", is_flag=True, help="Show what would change, without changing it.")
+@click.option("-D", "--diff", is_flag=True, help="Show the changes in files.")
+@extra_vars_option
 @common_options
 @click.pass_context
 def command(
@@ -49,17 +53,21 @@ def command(
     become: bool,
     forks: int | None,
     one_line: bool,
+    check: bool = False,
+    diff: bool = False,
+    extra_vars: tuple[str, ...] = (),
 ) -> int:
     """Run a module or a command on hosts, like `ansible`.
 
     PATTERN selects hosts by name, group, or wildcard. The exit code is 2 if a host failed, and 4 if
-    a host was unreachable.
+    a host was unreachable. With --check, commands are skipped, because their effect is unknown.
 
     \b
     Examples:
       provision run all -a uptime
       provision run swarm_managers -m apt -a "name=htop state=present"
       provision run web -i hosts.ini -b -m service -a "name=nginx state=restarted"
+      provision run all -CD -m template -a "src=motd.j2 dest=/etc/motd" -e a=1
     """
     from provision.runner.options import RunOptions
     from provision.runner.run import run
@@ -74,6 +82,7 @@ def command(
     common = settings(ctx)
     given = common.passwords
     vault = given.vault or vault_from((), (), ask_vault_pass=False)
+    variables = parse_extra_vars(extra_vars, vault)
     selected_sources = list(sources) or default_sources(common)
     inventory = configured_inventory(selected_sources, vault=vault)
     if not inventory.match(pattern):
@@ -82,6 +91,9 @@ def command(
         raise UsageError(f"no host matches '{pattern}'", hint=hint)
     options = RunOptions(
         vault=vault,
+        check=check,
+        diff=diff,
+        extra_vars=variables,
         forks=forks or configured.get("forks", 50),
         become=become or configured.get("become", False),
         become_user=configured.get("become_user"),
@@ -96,7 +108,7 @@ def command(
         verbosity=common.verbosity,
     )
     playbook = _playbook(pattern, module, arguments, configured)
-    output = _HostOutput(module.rpartition(".")[2] in _COMMANDS, one_line=one_line)
+    output = _HostOutput(module.rpartition(".")[2] in _COMMANDS, one_line=one_line, diff=diff)
     return run([playbook], inventory, options, subscribers=[output]).exit_code
 
 
@@ -124,8 +136,9 @@ def _playbook(pattern: str, module: str, arguments: str, configured: AnsibleSett
 class _HostOutput:
     """Print the result of each host in the format of `ansible`."""
 
-    def __init__(self, is_command: bool, *, one_line: bool) -> None:
+    def __init__(self, is_command: bool, *, one_line: bool, diff: bool) -> None:
         self._is_command = is_command
+        self._diff = diff
         self._one_line = one_line
 
     def __call__(self, event: Event) -> None:
@@ -138,7 +151,7 @@ class _HostOutput:
 
     def _show(self, event: HostFinished) -> None:
         from provision.report.results import failure_message, serialized
-        from provision.report.text import one_line
+        from provision.report.text import diff_lines, one_line
         from provision.runner.events import Status
         from provision.terminal import clean
 
@@ -147,6 +160,9 @@ class _HostOutput:
         color = "red" if failed else "yellow" if event.status is Status.CHANGED else "green"
         status = "SUCCESS" if event.status is Status.OK else event.status.name
         title = f"{clean(event.host)} | {status}"
+        if self._diff and event.status is Status.CHANGED:
+            for line in diff_lines(result.get("diff")):
+                click.secho(line, fg={"+": "green", "-": "red"}.get(line[:1]))
         if self._is_command and "rc" in result:
             parts = [str(result.get(name) or "").strip("\n") for name in ("stdout", "stderr")]
             if failed:

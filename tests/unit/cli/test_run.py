@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
+from provision.inventory.vault import Vault
 
 
 @pytest.fixture
@@ -46,6 +47,7 @@ def test_a_failed_command_shows_its_output_on_one_line(
         (["a"], "the command to run is missing"),
         (["a", "uptime", "--", "-p"], "hint: run `provision run a -a 'uptime -p'`"),
         (["c", "-a", "id"], "no host matches 'c'"),
+        (["a", "-a", "id", "-e", "team"], "'team' has no value"),
         (["a", "-m", "pnig"], "did you mean 'ping'?"),
     ],
 )
@@ -56,3 +58,32 @@ def test_mistakes_are_refused_before_anything_runs(
     captured = capsys.readouterr()
     assert message in captured.err
     assert captured.out == ""
+
+
+def test_check_mode_shows_a_change_without_making_it(hosts, capsys):
+    Path("motd").write_text("old\n")
+    task = ["-m", "copy", "-a", "dest=motd content={{team}}", "-e", "team=web"]
+    assert run(["run", "a", "-i", hosts, "--check", "--diff", *task]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert {"-old", "+web", "a | CHANGED => {"} <= set(lines)
+    assert Path("motd").read_text() == "old\n"
+    assert run(["run", "a", "-i", hosts, *task]) == 0
+    assert "+web" not in capsys.readouterr().out
+    assert Path("motd").read_text() == "web"
+
+
+@pytest.mark.parametrize("module", ["command", "shell", "raw"])
+def test_check_mode_skips_commands(hosts, module, capsys):
+    assert run(["run", "a", "-i", hosts, "-C", "-m", module, "-a", "touch made"]) == 0
+    assert capsys.readouterr().out.startswith("a | SKIPPED")
+    assert not Path("made").exists()
+
+
+def test_extra_variables_can_be_encrypted(hosts, capsys):
+    Path("password").write_text("open")
+    Path("secrets.yml").write_text(Vault({"default": "open"}).encrypt("team: web\n"))
+    command = ["run", "a", "-i", hosts, "-m", "debug", "-a", "var=team", "-e", "@secrets.yml"]
+    assert run(command) != 0
+    assert "secrets.yml" in capsys.readouterr().err
+    assert run([*command, "--vault-password-file", "password"]) == 0
+    assert '"team": "web"' in capsys.readouterr().out
