@@ -16,6 +16,28 @@ if TYPE_CHECKING:
 Table = Mapping[str, tuple[str, str]]
 """Maps a command's name to ``module:attribute`` and its one-line help."""
 
+_SERVICE_GUESSES = {
+    "logs": "service logs SERVICE",
+    "log": "service logs SERVICE",
+    "scale": "service scale SERVICE=NUMBER",
+    "rollback": "service rollback SERVICE",
+    "inspect": "service inspect SERVICE",
+}
+DOCKER_GUESSES = {
+    **_SERVICE_GUESSES,
+    **{f"deploy {name}": arguments for name, arguments in _SERVICE_GUESSES.items()},
+    "ps": "stack ps STACK",
+    "services": "service ls",
+    "stacks": "stack ls",
+    **{name: f"{name} ls" for name in ("stack", "secret", "config", "network", "volume")},
+}
+"""Maps commands that users expect to the arguments of `provision docker` that do the job."""
+
+
+def _docker_hint(ctx: click.Context, name: str) -> str | None:
+    guess = f"{ctx.info_name} {name}" if ctx.parent else name
+    return f"run `provision docker {DOCKER_GUESSES[guess]}`" if guess in DOCKER_GUESSES else None
+
 
 class CommandGroup(click.Group):
     """List commands in the order of their definition, and suggest a name for a misspelled one."""
@@ -54,7 +76,8 @@ class CommandGroup(click.Group):
         if name not in names and not name.startswith("-") and not ctx.resilient_parsing:
             raise UsageError(
                 f"there is no command '{ctx.command_path} {name}'",
-                hint=did_you_mean(name, dict(self.command_summaries(ctx)))
+                hint=_docker_hint(ctx, name)
+                or did_you_mean(name, dict(self.command_summaries(ctx)))
                 or f"run `{ctx.command_path} --help` to list the commands",
             )
         return super().resolve_command(ctx, args)

@@ -10,7 +10,7 @@ import click
 import pytest
 
 from provision.cli.app import COMMANDS, HEADINGS, cli, run
-from provision.cli.groups import CommandGroup
+from provision.cli.groups import DOCKER_GUESSES, CommandGroup
 from provision.errors import UsageError
 
 
@@ -65,3 +65,9 @@ def test_a_misspelled_command_gets_a_suggestion() -> None:
     with pytest.raises(UsageError, match="there is no command 'tools sow'") as refused:
         group.resolve_command(click.Context(group, info_name="tools"), ["sow"])
     assert refused.value.hint == "did you mean 'saw'?"
+
+
+@pytest.mark.parametrize("guess", DOCKER_GUESSES)
+def test_a_guessed_command_names_the_docker_command(guess, capsys):
+    assert run([*guess.split(), "shop_web"]) == UsageError.exit_code
+    assert f"hint: run `provision docker {DOCKER_GUESSES[guess]}`" in capsys.readouterr().err
