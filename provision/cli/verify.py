@@ -20,7 +20,7 @@ from provision.terminal import quantity
 if TYPE_CHECKING:
     from provision.cluster.status import NodeStatus
     from provision.report.command_output import CommandOutput, PhaseOutput
-    from provision.verify.results import CheckResult
+    from provision.verify.results import CheckResult, OwnFailure
 
 
 @click.command("verify")
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     is_flag=True,
     help="Test the network between all pairs of nodes, instead of three peers per node.",
 )
+@click.option("--no-builtin", is_flag=True, help="Run only your own tests in PATHS.")
 @html_option
 @common_options
 @click.pass_context
@@ -54,10 +55,13 @@ def command(
     junit: Path | None,
     json_report: Path | None,
     all_pairs: bool = False,
+    no_builtin: bool = False,
 ) -> int:
     """Check that the cluster works.
 
-    PATHS are your own pytest-testinfra test files. They can use the fixtures `host` and `cluster`.
+    PATHS are your own pytest-testinfra test files or folders. They can use the fixtures `host` and
+    `cluster`. FILE::TEST runs one test, without the built-in checks.
+
     The exit code is 0 if every check passes, otherwise 2. -v lists all checks and nodes.
     """
     from provision.cli.console import open_output
@@ -67,8 +71,9 @@ def command(
     from provision.machines.store import ClusterStore
 
     common = settings(ctx)
+    builtin = not no_builtin and not any("::" in str(path) for path in paths)
     with open_output(ctx) as output:
-        report = _AreaReport(output, common.with_cluster)
+        report = _AreaReport(output, common.with_cluster, builtin=builtin)
         verdict = verify(
             common.workspace,
             common.cluster,
@@ -80,6 +85,7 @@ def command(
             report=report.add,
             tracebacks=common.verbosity >= 3,
             all_pairs=all_pairs,
+            builtin=builtin,
         )
         report.end()
     if common.record:
@@ -92,7 +98,7 @@ def command(
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
-        if command := repair(report.nodes, failed_checks, origin):
+        if command := repair(report.relevant_nodes, failed_checks if builtin else (), origin):
             steps([command])
     return verdict.exit_code
 
@@ -102,13 +108,18 @@ class _AreaReport:
 
     Parameters:
         with_cluster: adds --cluster to the commands in a text, if the user named a cluster.
+        builtin: whether the built-in checks run. If not, Docker's and Consul's faults are ignored.
 
     Attributes:
         nodes: the status of the nodes when the checks began.
+        relevant_nodes: the nodes whose faults can make these checks fail.
         explanations: the faults of nodes that explain failed checks.
     """
 
-    def __init__(self, output: CommandOutput, with_cluster: Callable[[str], str]) -> None:
+    def __init__(
+        self, output: CommandOutput, with_cluster: Callable[[str], str], *, builtin: bool = True
+    ) -> None:
+        self._builtin = builtin
         self._output = output
         self._with_cluster = with_cluster
         self._set_nodes(())
@@ -127,12 +138,15 @@ class _AreaReport:
     def add(self, result: CheckResult) -> None:
         """Show a result."""
         from provision.report.narration import Line
+        from provision.verify.results import OwnFailure
 
         phase, results = self._phase(result.area), self._results[result.area]
         results.append(result)
         node = f" [{result.node}]" if result.node else ""
         name = f"{result.area}: {result.name}{node}"
-        if result.outcome == "failed":
+        if isinstance(result, OwnFailure):
+            self._add_own_failure(result)
+        elif result.outcome == "failed":
             lines = result.message.splitlines()
             unexplained = self.explanations.unexplained(result.area, lines)
             if self._output.verbosity:
@@ -149,6 +163,19 @@ class _AreaReport:
         if len(results) == self._sizes.get(result.area):
             self._end_phase(result.area)
 
+    def _add_own_failure(self, result: OwnFailure) -> None:
+        lines = result.message.splitlines()
+        # Only the first line can be about a node's fault; the others are values and output.
+        is_explained = bool(lines) and not self.explanations.unexplained(result.area, lines[:1])
+        has_fault = bool(self.explanations.faults(result.area, result.node))
+        if is_explained and has_fault and not self._output.verbosity:
+            return
+        if result.node and len(self.nodes) > grouping.FEW and not self._output.verbosity:
+            text = "\n".join([result.title, *lines])
+            self._held_failures.setdefault(result.area, []).append((result.node, text))
+        else:
+            self._show_failure(result.area, [result.title, *lines])
+
     def _show_failure(self, area: str, lines: Sequence[str]) -> None:
         from provision.report.narration import Line
 
@@ -159,7 +186,11 @@ class _AreaReport:
     def _set_nodes(self, nodes: Sequence[NodeStatus]) -> None:
         from provision.cluster.status import Explanations
 
-        self.nodes, self.explanations = nodes, Explanations(nodes)
+        self.nodes = nodes
+        self.relevant_nodes = [
+            node for node in nodes if self._builtin or node.state != "running" or node.problem
+        ]
+        self.explanations = Explanations(self.relevant_nodes)
 
     def end(self) -> None:
         """End the phases that are still open."""
@@ -177,8 +208,7 @@ class _AreaReport:
         held = self._held_failures.pop(area, [])
         groups = grouping.grouped(held, itemgetter(0), lambda f: grouping.pattern(f[1], f[0]))
         for (node, text), others in groups:
-            # Failures of users' own tests do not name their node.
-            named = text if text.startswith(f"{node} ") else f"{node}: {text}"
+            named = text if text.startswith((f"{node} ", f"{node}: ")) else f"{node}: {text}"
             self._show_failure(area, grouping.with_others(named, others).splitlines())
         if not phase.ended:
             phase.result = _summary(results)

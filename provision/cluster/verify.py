@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -23,6 +25,7 @@ from provision.cluster.status import (
     note_stopped,
 )
 from provision.cluster.survey.variables import declared_variables
+from provision.errors import ProvisionError, UsageError
 from provision.transport.pool import SessionPool
 
 if TYPE_CHECKING:
@@ -42,16 +45,25 @@ def verify(
     report: Callable[[CheckResult], None] = lambda result: None,
     tracebacks: bool = False,
     all_pairs: bool = False,
+    builtin: bool = True,
 ) -> Verdict:
     """Check a cluster. ``provision.verify.run.verify`` describes the other parameters.
+
+    On GitHub Actions, failures of the tests in ``paths`` are also printed as annotations.
 
     Parameters:
         started: called before the checks, with the number of checks per area and the nodes' status.
         all_pairs: test every pair of nodes, instead of a few peers per node.
+        builtin: run provision's own checks, too. Without them, nodes need no Docker or Consul.
 
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
     """
+    if not builtin and not paths:
+        raise UsageError(
+            "there is nothing to run without the built-in checks",
+            hint="name your own tests, as in `provision verify --no-builtin tests/`",
+        )
     cluster = Cluster.open(workspace, name)
     cluster.require_machines()
     rows = node_rows(cluster)
@@ -66,7 +78,7 @@ def verify(
         answers = executor.submit(ask_nodes, view, rows)
 
         def build_image() -> list[Finding]:
-            has_swarm = "swarm" not in answers.result()[0].unformed
+            has_swarm = builtin and "swarm" not in answers.result()[0].unformed
             return build_probe_image(cluster, view, sessions) if has_swarm else []
 
         image_build = executor.submit(build_image)
@@ -95,7 +107,7 @@ def verify(
                 all_pairs=all_pairs,
                 variables=partial(declared_variables, cluster),
             ),
-            areas=[area for area in AREAS if area != "consul" or view.has_consul],
+            areas=[area for area in AREAS if builtin and (area != "consul" or view.has_consul)],
             prepare=lambda: swarm_faults or image_build.result(),
             started=lambda sizes: started(sizes, nodes),
             report=report,
@@ -105,6 +117,21 @@ def verify(
             paths=paths,
             tracebacks=tracebacks,
             ssh_config=cluster.store.ssh_config,
+            inventory=cluster.inventory,
         )
+        if os.environ.get("GITHUB_ACTIONS"):
+            _annotate(verdict.results)
         image_build.result()
         return verdict
+
+
+def _annotate(results: Sequence[CheckResult]) -> None:
+    """Print GitHub's annotations for the lines of users' tests that failed."""
+    from provision.report.ci_reports import Problems
+    from provision.verify.results import OwnFailure
+
+    problems = Problems(root=os.environ.get("GITHUB_WORKSPACE") or ".")
+    for result in results:
+        if isinstance(result, OwnFailure):
+            problems.add_error(ProvisionError(f"{result.title}\n{result.message}", at=result.at))
+    sys.stderr.write(problems.github_commands())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -9,26 +10,48 @@ from testinfra.backend.base import BaseBackend
 
 from provision.access.view import UNREACHABLE, ClusterView
 from provision.deprecation import warn
-from provision.errors import Unreachable
+from provision.errors import Unreachable, UsageError
 
 
 class NodeBackend(BaseBackend):  # type: ignore[misc]
     """Runs testinfra's commands as root, through the same sessions as the checks.
+
+    Parameters:
+        variables: returns a node's variables for ``host.ansible.get_variables()``.
 
     Attributes:
         host, ssh_config: as in testinfra's own SSH backends.
     """
 
     NAME = "provision"
+    HAS_RUN_ANSIBLE = True
 
-    def __init__(self, node: str, view: ClusterView, ssh_config: Path | None = None) -> None:
+    def __init__(
+        self,
+        node: str,
+        view: ClusterView,
+        ssh_config: Path | None = None,
+        variables: Callable[[str], dict[str, Any]] = lambda node: {},
+    ) -> None:
         super().__init__(node)
         self._view = view
+        self._variables = variables
         self.host = self.parse_hostspec(node)
         self.ssh_config = str(ssh_config) if ssh_config else None
 
     def run(self, command: str, *args: str, **kwargs: Any) -> Any:
         return self._run(self.get_command(command, *args), "")
+
+    def get_variables(self) -> dict[str, Any]:
+        """Return the node's inventory variables."""
+        return self._variables(self.hostname)
+
+    def run_ansible(self, module_name: str, *args: Any, **kwargs: Any) -> Any:
+        """Refuse ``host.ansible(MODULE)``."""
+        raise UsageError(
+            f"host.ansible({module_name!r}) is not supported, only host.ansible.get_variables()",
+            hint="use host.run, host.file, host.system_info or another module of testinfra",
+        )
 
     def feed(self, command: str, stdin: str) -> Any:
         """Run a shell command with a standard input. This method is deprecated."""

@@ -6,26 +6,29 @@ import os
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Collection, Generator, Mapping
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from testinfra.host import Host
 
 from provision.access.view import ClusterView, Finding
 from provision.deprecation import warn
+from provision.errors import ProvisionError
 from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
+from provision.verify.hosts import NodeInventory
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
-from provision.verify.results import CheckResult, area_of, result_of_import, result_of_test
+from provision.verify.results import SUITE, CheckResult, area_of, result_of_import, result_of_test
+
+if TYPE_CHECKING:
+    from provision.inventory import Inventory
 
 CLEANUP_TIMEOUT = 15.0
 """Seconds to wait for checks to clean up after an interruption."""
-
-SUITE = Path(__file__).parent / "suite"
 
 _VIEW = pytest.StashKey[ClusterView]()
 _CHECKS = pytest.StashKey[ParallelChecks]()
@@ -73,6 +76,13 @@ def _is_substitute(item: pytest.Item) -> bool:
     return item.path.parent == SUITE and item.name == "test_formed"
 
 
+def _forget_modules(files: Collection[str]) -> None:
+    """Make the next import of these files execute them again."""
+    for name, module in list(sys.modules.items()):
+        if getattr(module, "__dict__", {}).get("__file__") in files:
+            del sys.modules[name]
+
+
 def _show_deprecations(report: pytest.TestReport | pytest.CollectReport) -> None:
     """Print the warnings about old spellings that pytest has captured with a test's output."""
     lines = report.capstderr.splitlines(keepends=True)
@@ -88,9 +98,11 @@ class VerifyPlugin:
         report: called with each result.
         tracebacks: put whole tracebacks into messages, not only the failed line.
         plan: the value of the fixture ``plan``; by default, it has no name and no SSH settings.
+        inventory: loads the inventory, for ``testinfra_hosts`` and the nodes' variables.
 
     Attributes:
         interrupted: whether Ctrl-C was pressed.
+        not_found: the ``FILE::TEST`` arguments that name no test.
     """
 
     def __init__(
@@ -103,6 +115,7 @@ class VerifyPlugin:
         *,
         tracebacks: bool = False,
         plan: Plan | None = None,
+        inventory: Callable[[], Inventory] | None = None,
     ) -> None:
         self._view = view = CompatibleView.of(view)
         self._plan = plan or Plan("", view.nodes, Path(os.devnull), view.consul, settle=settle)
@@ -110,14 +123,45 @@ class VerifyPlugin:
         self._started = started
         self._report = report
         self._tracebacks = tracebacks
-        self._hosts: list[Host] = []
+        self._inventory = NodeInventory([node.name for node in view.nodes], inventory)
+        self._hosts: dict[str, Host] = {}
         for node in view.nodes:
-            host = Host(NodeBackend(node.name, view, self._plan.ssh_config))
+            host = Host(
+                NodeBackend(node.name, view, self._plan.ssh_config, self._inventory.variables)
+            )
             host.backend.set_host(host)
-            self._hosts.append(host)
+            self._hosts[node.name] = host
         self._node_tests: dict[pytest.Item, Future[None]] = {}
         self.results: list[CheckResult] = []
         self.interrupted = False
+        self.not_found: list[str] = []
+        self._own_files: set[str] = set()
+
+    @pytest.hookimpl(wrapper=True, trylast=True)
+    def pytest_load_initial_conftests(self) -> Generator[None, Any, Any]:
+        """Leave a broken conftest.py to the collection, which reports it like a test file."""
+        try:
+            return (yield)
+        except Exception as error:
+            if type(error).__name__ != "ConftestImportFailure":  # pytest does not export it.
+                raise
+            # Otherwise, the next import would succeed with the half-executed module.
+            _forget_modules({str(getattr(error, "path", ""))})
+            return []
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_collection(self) -> Generator[None, Any, Any]:
+        """Keep pytest from printing its own error about arguments that lead to no test."""
+        try:
+            return (yield)
+        except pytest.UsageError as error:
+            matches = [
+                re.match("(?:not found:|found no collectors for) (.*)", a) for a in error.args
+            ]
+            if not any(matches):
+                raise
+            self.not_found = [match[1] for match in matches if match]
+            return True
 
     def pytest_configure(self, config: pytest.Config) -> None:
         config.stash[_VIEW], config.stash[_CHECKS] = self._view, self._checks
@@ -131,11 +175,22 @@ class VerifyPlugin:
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "host" in metafunc.fixturenames:
-            names = [host.backend.get_hostname() for host in self._hosts]
-            metafunc.parametrize("host", self._hosts, ids=names, indirect=True, scope="module")
+            names = self._nodes_of(metafunc.module)
+            hosts = [self._hosts[name] for name in names]
+            metafunc.parametrize("host", hosts, ids=names, indirect=True, scope="module")
         if metafunc.definition.path.parent == SUITE and "check" in metafunc.fixturenames:
             checks = metafunc.module.cluster_checks(self._view)
             metafunc.parametrize("check", checks, ids=[check.name for check in checks])
+
+    def _nodes_of(self, module: object) -> list[str]:
+        """Return the nodes on which the tests of a file run."""
+        selection = getattr(module, "testinfra_hosts", None)
+        try:
+            return list(self._hosts) if selection is None else self._inventory.select(selection)
+        except ProvisionError as error:
+            hint = f"; {error.hint}" if error.hint else ""
+            reason = f"testinfra_hosts is invalid: {error.message}{hint}"
+        pytest.fail(reason, pytrace=False)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:
@@ -178,17 +233,25 @@ class VerifyPlugin:
         return True
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, Any]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, Any, Any]:
         report = yield
         if report.when == "call" or report.outcome != "passed":
-            self._add(result_of_test(item, report, tracebacks=self._tracebacks))
+            error = call.excinfo.value if call.excinfo else None
+            self._add(result_of_test(item, report, tracebacks=self._tracebacks, error=error))
         return report
 
-    @pytest.hookimpl(wrapper=True)
+    # With tryfirst, pytest has stopped capturing the output when the result is printed.
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, Any, Any]:
         report = yield
+        if isinstance(collector, pytest.Module) and collector.path.parent != SUITE:
+            self._own_files.add(str(collector.path))
         if report.outcome == "failed":
-            self._add(result_of_import(collector, report, tracebacks=self._tracebacks))
+            call = getattr(report, "call", None)
+            error = call.excinfo.value if call and call.excinfo else None
+            self._add(result_of_import(collector, report, tracebacks=self._tracebacks, error=error))
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -208,3 +271,5 @@ class VerifyPlugin:
 
     def pytest_sessionfinish(self) -> None:
         self._checks.stop(CLEANUP_TIMEOUT)
+        # A program may verify again, after the user has edited the tests.
+        _forget_modules(self._own_files)

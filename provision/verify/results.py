@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass, replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from provision.errors import Unreachable
+from provision.errors import Location, Unreachable
+from provision.terminal import clean
+from provision.verify import failures
 from provision.verify.checks.base import Check
+
+SUITE = Path(__file__).parent / "suite"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,13 +37,40 @@ class CheckResult:
     seconds: float
 
 
+class OwnFailure(CheckResult):
+    """A failure of a user's own test. Reports get only the fields of CheckResult.
+
+    Attributes:
+        test: the test as ``FILE::TEST``; "" if a file cannot be imported.
+        at: the line that failed.
+    """
+
+    test: str
+    at: Location
+
+    def __init__(self, result: CheckResult, test: str, at: Location) -> None:
+        super().__init__(*astuple(result))
+        vars(self).update(test=test, at=at)
+
+    @property
+    def title(self) -> str:
+        """Return the node and the test, such as "web-1: tests/test_web.py::test_port"."""
+        test = self.test or f"cannot load the tests of {self.at.file}"
+        return clean(f"{self.node}: {test}" if self.node else test)
+
+
 def result_of_test(
-    item: pytest.Item, report: pytest.TestReport, *, tracebacks: bool
+    item: pytest.Item,
+    report: pytest.TestReport,
+    *,
+    tracebacks: bool,
+    error: BaseException | None = None,
 ) -> CheckResult:
     """Return the result of a test.
 
     Parameters:
         tracebacks: put whole tracebacks into the message, not only the failed line.
+        error: the exception that made the test fail.
     """
     callspec = getattr(item, "callspec", None)
     parameters = callspec.params if callspec else {}
@@ -46,23 +78,48 @@ def result_of_test(
     name = getattr(item, "originalname", item.name).removeprefix("test_").replace("_", " ")
     if isinstance(check, Check):
         name = check.name.partition(".")[2]
-    return CheckResult(
+    result = CheckResult(
         area=area_of(item),
         name=name,
-        node=host.backend.get_hostname() if host else "",
+        node=host.backend.get_hostname() if hasattr(host, "backend") else "",
         outcome=report.outcome,
-        message=_message(report, tracebacks) if report.outcome == "failed" else "",
+        message="",
         seconds=round(report.duration, 3),
     )
+    if report.outcome != "failed":
+        return result
+    if item.path.parent == SUITE:
+        return replace(result, message=_message(report, tracebacks))
+    at, reason = failures.describe_test(item, report, error)
+    names = [node.name for node in item.listchain() if isinstance(node, pytest.Class)]
+    # The title names the node already.
+    test = "::".join([failures.shown_path(item.path), *names, item.name])
+    test = test.removesuffix(f"[{result.node}]")
+    return OwnFailure(replace(result, message=_own_message(reason, report, tracebacks)), test, at)
 
 
 def result_of_import(
-    collector: pytest.Collector, report: pytest.CollectReport, *, tracebacks: bool
+    collector: pytest.Collector,
+    report: pytest.CollectReport,
+    *,
+    tracebacks: bool,
+    error: BaseException | None = None,
 ) -> CheckResult:
     """Return the result of a test file that cannot be imported; see ``result_of_test``."""
-    return CheckResult(
-        area_of(collector), "import", "", "failed", _message(report, tracebacks), 0.0
-    )
+    at, reason = Location(failures.shown_path(collector.path)), report.longreprtext
+    if error is not None:
+        at, reason = failures.describe_import(collector.path, error)
+    message = _own_message(reason, report, tracebacks)
+    return OwnFailure(CheckResult(area_of(collector), "import", "", "failed", message, 0.0), "", at)
+
+
+def _own_message(
+    reason: str, report: pytest.TestReport | pytest.CollectReport, tracebacks: bool
+) -> str:
+    if tracebacks:
+        output = [f"{title}:\n{text.rstrip()}" for title, text in report.sections]
+        return clean("\n".join([reason, report.longreprtext, *output]))
+    return clean("\n".join([reason, *failures.captured_output(report)]))
 
 
 def area_of(node: pytest.Item | pytest.Collector) -> str:

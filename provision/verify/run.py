@@ -7,6 +7,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -14,8 +15,12 @@ from provision.access.view import ClusterView, Finding
 from provision.errors import UsageError
 from provision.verify import plugin as fixtures
 from provision.verify.deprecated import Plan, proof
-from provision.verify.plugin import SUITE, VerifyPlugin
-from provision.verify.results import CheckResult
+from provision.verify.failures import shown_path
+from provision.verify.plugin import VerifyPlugin
+from provision.verify.results import SUITE, CheckResult
+
+if TYPE_CHECKING:
+    from provision.inventory import Inventory
 
 AREAS = ("machine", "docker", "consul", "swarm")
 
@@ -47,6 +52,7 @@ def verify(
     paths: Sequence[Path] = (),
     tracebacks: bool = False,
     ssh_config: Path = Path(os.devnull),
+    inventory: Callable[[], Inventory] | None = None,
 ) -> Verdict:
     """Check a cluster with pytest-testinfra.
 
@@ -57,9 +63,10 @@ def verify(
         report: called with each result.
         keyword: pytest's ``-k`` expression.
         junit, json_report: files to write; their folders are created.
-        paths: the user's own test files, which get the same fixtures.
+        paths: the user's own test files, folders or ``FILE::TEST``, which get the same fixtures.
         tracebacks: put whole tracebacks into messages.
         ssh_config: the cluster's file for `ssh -F`, which users' tests get as ``plan.ssh_config``.
+        inventory: loads the inventory, for ``testinfra_hosts`` and the nodes' variables.
 
     Raises:
         UsageError: no check matches the keyword, a path does not exist, or a report cannot be
@@ -71,12 +78,36 @@ def verify(
             _require_writable(file)
     arguments = _arguments(cluster, areas, keyword, junit, paths)
     plan = Plan(cluster, view.nodes, ssh_config, view.consul, tuple(areas), settle)
-    plugin = VerifyPlugin(view, settle, prepare, started, report, tracebacks=tracebacks, plan=plan)
+    plugin = VerifyPlugin(
+        view,
+        settle,
+        prepare,
+        started,
+        report,
+        tracebacks=tracebacks,
+        plan=plan,
+        inventory=inventory,
+    )
     code = pytest.main(arguments, plugins=[plugin, fixtures])
     if plugin.interrupted:
         raise KeyboardInterrupt
+    if plugin.not_found and not plugin.results:
+        file, separator, test = plugin.not_found[0].partition("::")
+        raise UsageError(
+            f"{shown_path(file)} has no test" + (f" '{test}'" if separator else "s"),
+            hint="name a Python file, a folder, FILE::FUNCTION or FILE::CLASS::METHOD",
+        )
+    if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword:
+        raise UsageError(
+            f"there are no tests in {', '.join(map(str, paths))}",
+            hint="start the names of test functions, and of test files in a folder, with test_",
+        )
     if code == pytest.ExitCode.NO_TESTS_COLLECTED:
-        note = "" if view.has_consul else " in this cluster, which is declared without Consul"
+        note = (
+            ""
+            if view.has_consul or not areas
+            else " in this cluster, which is declared without Consul"
+        )
         raise UsageError(
             f"no check matches -k '{keyword}'{note}",
             hint="run `provision verify -v` to list the names of all checks",
@@ -110,12 +141,9 @@ def _arguments(
     junit: Path | None,
     paths: Sequence[Path],
 ) -> list[str]:
-    for path in paths:
-        if not path.exists():
-            raise UsageError(f"there is no test file {path}", hint="check the path")
     arguments = [
         *(str(SUITE / f"test_{area}.py") for area in areas),
-        *(str(path.resolve()) for path in paths),
+        *map(_test_argument, paths),
         # Ignore the pytest configuration of the current folder.
         f"--rootdir={SUITE}",
         *("-c", os.devnull),
@@ -133,6 +161,16 @@ def _arguments(
     if junit is not None:
         arguments += [f"--junitxml={junit.resolve()}", "-o", f"junit_suite_name={cluster}"]
     return arguments
+
+
+def _test_argument(path: Path) -> str:
+    """Return a path or ``FILE::TEST`` for pytest. Raises UsageError if the file is missing."""
+    file, separator, test = str(path).partition("::")
+    if not Path(file).exists():
+        raise UsageError(f"there is no test file {file}", hint="check the path")
+    if separator and Path(file).is_dir():
+        raise UsageError(f"{file} is a folder", hint="name a test as FILE::TEST")
+    return f"{Path(file).resolve()}{separator}{test}"
 
 
 def _require_writable(file: Path) -> None:

@@ -49,7 +49,7 @@ SECTIONS = {
         "SOURCE_DATE_EPOCH": "Time stamp for the disk of `provision image box`.",
     },
     "Continuous integration": {
-        "GITHUB_ACTIONS": "Makes `play` print problems as annotations for GitHub.",
+        "GITHUB_ACTIONS": "Makes `play` and `verify` print problems as annotations for GitHub.",
         "GITHUB_WORKSPACE CI_PROJECT_DIR": "Folder to which paths in annotations and code quality "
         "reports are relative.",
         "PYTHON3": "Interpreter of a new `.venv` for `make demo` and `make test`.",

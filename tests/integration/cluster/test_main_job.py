@@ -137,6 +137,29 @@ def test_users_own_checks_read_binary_files_and_use_old_names(cluster: CommandLi
     assert len(checks) == 4 and not any(checks.values())
 
 
+FAILING_CHECK = """
+testinfra_hosts = ["ansible://swarm_managers[0]"]
+
+def test_mode(host):
+    print("I am", host.ansible.get_variables()["inventory_hostname"])
+    assert host.file("/etc/passwd").mode == 0o600
+"""
+
+
+def test_a_users_failing_test_is_shown_and_annotated(
+    cluster: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GITHUB_ACTIONS", "true")
+    monkeypatch.setenv("GITHUB_WORKSPACE", str(cluster.folder))
+    file = cluster.folder / "test_failing.py"
+    file.write_text(FAILING_CHECK)
+    result = cluster.run("verify", "--no-builtin", str(file), expect=2)
+    assert re.search(rf"FAIL  {cluster.node(1)}: \S*test_failing.py::test_mode\n", result.stdout)
+    assert "(assert 420 == 384)" in result.stdout and f"I am {cluster.node(1)}" in result.stdout
+    assert "1 of 1 checks failed" in result.stdout
+    assert f"::error file=test_failing.py,line=6::{cluster.node(1)}: " in result.stderr
+
+
 def test_every_node_is_reachable_by_name_with_plain_ssh(cluster: CommandLine) -> None:
     for number in (1, 2, 3):
         assert cluster.on(number, "hostname").strip() == cluster.node(number)
