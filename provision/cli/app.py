@@ -30,6 +30,7 @@ HEADINGS: dict[str, Table] = {
         "up": ("up:command", "Create machines and install Docker and Consul on them."),
         "bootstrap": ("bootstrap:command", "Form the Consul cluster and the Docker Swarm."),
         "verify": ("verify:command", "Check that the cluster works."),
+        "test": ("test:command", "Test a playbook or role on a throwaway cluster."),
         "down": ("down:command", "Remove the cluster and everything created for it."),
     },
     "Inspect and select clusters": {

@@ -1,0 +1,81 @@
+"""`provision test` refuses bad input before it creates anything, and avoids existing machines."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from provision.cli.throwaway.inputs import declare, find_tests
+from provision.cluster.project_file import read_project_file
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "message"),
+    [
+        ("missing.yml", 2, "there is no playbook or role missing.yml"),
+        (".", 2, "is not a role"),
+        ("site.yml --release sid", 2, "nodes cannot run Debian 'sid'"),
+        ("site.yml --release 12 --release 13 --nodes 1", 2, "too few for 2 releases"),
+        ("site.yml --tests nowhere", 2, "there are no tests in nowhere"),
+        ("site.yml --group a:b", 2, "--group cannot be 'a:b'"),
+        ("site.yml -e ansible_host=127.0.0.1", 2, "outside of the throwaway cluster"),
+        ("site.yml --reports site.yml", 1, "cannot write the report"),
+        ("broken.yml", 4, "broken.yml:1"),
+    ],
+)
+def test_bad_input_is_refused_before_a_cluster_exists(
+    tmp_path: Path, arguments: str, code: int, message: str
+) -> None:
+    (tmp_path / "site.yml").write_text("- {hosts: all, tasks: [ping: ]}\n")
+    (tmp_path / "broken.yml").write_text("- {hosts: all, taks: []}\n")
+    result = subprocess.run(
+        [sys.executable, "-m", "provision", "test", *arguments.split()],
+        cwd=tmp_path,
+        env={**os.environ, "PROVISION_DIR": str(tmp_path / "state"), "PATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+    )
+    assert message in result.stderr
+    assert result.returncode == code
+    assert not (tmp_path / "state" / "clusters").exists()
+
+
+def test_declaration_keeps_the_settings_but_nothing_that_exists(tmp_path: Path) -> None:
+    (tmp_path / "provision.yaml").write_text(
+        "name: production\n"
+        "servers: [inventory.yml]\n"
+        "driver: static\n"
+        "subnet: 10.9.0.0/24\n"
+        "managers: 3\n"
+        "consul: {datacenter: lab}\n"
+        "variables: {consul_extra_config: {retry_join_wan: [192.0.2.1], log_json: true}}\n"
+    )
+    project, notes = declare(read_project_file(tmp_path), "test-1", 1, ())
+    assert (project.name, project.servers, project.driver) == ("test-1", (), None)
+    assert project.shape == {"nodes": 1}
+    assert project.variables == {
+        "consul_datacenter": "lab",
+        "consul_extra_config": {"log_json": True},
+    }
+    assert [note.split("`")[1] for note in notes] == ["servers", "subnet", "retry_join_wan"]
+
+
+def test_each_release_gets_a_node(tmp_path: Path) -> None:
+    project, _ = declare(read_project_file(tmp_path), "test-1", None, ("12", "trixie"))
+    assert project.shape == {"nodes": 2, "release": "bookworm"}
+
+
+def test_role_uses_only_its_own_python_tests(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name in ("tests/test_site.py", "web/tests/test.yml", "db/tests/test_db.py"):
+        Path(name).parent.mkdir(parents=True)
+        Path(name).touch()
+    assert find_tests(Path("web"), ()) == []
+    assert find_tests(Path("db"), ()) == [Path("db/tests")]
+    assert find_tests(Path("playbooks/site.yml"), ()) == [Path("tests")]
