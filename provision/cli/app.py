@@ -52,6 +52,8 @@ HEADINGS: dict[str, Table] = {
         "monitoring": ("monitoring:command", "Monitor the cluster with Prometheus."),
     },
     "Operate a cluster": {
+        "stop": ("power:stop", "Stop all machines, and keep their data."),
+        "start": ("power:start", "Start all machines, and wait until the cluster is healthy."),
         "node": ("node:command", "Manage cluster nodes."),
         "swarm": ("swarm:command", "Manage the Docker Swarm."),
         "consul": ("consul:command", "Manage the Consul cluster, or run `consul` commands."),

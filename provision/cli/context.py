@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 DEFAULT_CLUSTER = "swarm"
 
 CLUSTER_COMMANDS = (
+    "stop|start|"
     "up|plan|bootstrap|verify|status|ssh|env|scp|consul|swarm|node|deploy|docker|monitoring|"
     "machine|cluster|recover|drill|down|play|run|image|inventory|explain"
 )

@@ -45,12 +45,14 @@ def start(
         if stop_first:
             stop(group, progress=progress)
         with open_for_change(group) as cluster:
-            _start([machine.name for machine in group], cluster, progress, subscribers)
+            start_locked([machine.name for machine in group], cluster, progress, subscribers)
 
 
-def _start(
+def start_locked(
     names: Sequence[str], cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
 ) -> None:
+    """Start machines of a cluster that the caller has locked. See ``start``."""
+
     def power_on(name: str) -> None:
         cluster.endpoints[name] = cluster.driver.start(cluster.spec, name)
         progress(name, f"running at {cluster.endpoints[name].address}")

@@ -52,6 +52,11 @@ def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
     ]
 
 
+def is_anonymous(volume: Volume) -> bool:
+    """Return whether Docker has generated the name of a volume."""
+    return bool(_ANONYMOUS.fullmatch(volume.name))
+
+
 def volumes_on(survey: Survey, name: str) -> list[Volume]:
     """Return the volumes whose data is on a node.
 

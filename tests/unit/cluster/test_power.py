@@ -1,0 +1,26 @@
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from provision.cluster import power
+from provision.cluster.declaration import DeclaredNode
+from provision.cluster.shape import Shape
+from provision.errors import UsageError
+from provision.machines.driver import Endpoint
+from tests.unit.cluster.static_cluster import static_cluster
+
+
+def test_stop_refuses_a_cluster_with_existing_servers(tmp_path: Path) -> None:
+    shape = Shape(nodes=1, managers=1, named=[DeclaredNode("db", 101, driver="static")])
+    static_cluster(tmp_path, {"db": Endpoint("127.0.0.1", "root")}, shape)
+    with pytest.raises(UsageError, match=r"nothing was stopped.*existing servers.*: db") as error:
+        power.stop(tmp_path, "lab")
+    assert "provision machine stop lab-node-1" in error.value.render()
+
+
+def test_start_refuses_a_cluster_whose_machines_do_not_exist(tmp_path: Path) -> None:
+    static_cluster(tmp_path, {})
+    with pytest.raises(UsageError, match="do not exist: lab-node-1"):
+        power.start(tmp_path, "lab")
