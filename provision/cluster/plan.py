@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import inventory_plan, port_restriction, servers, versions
+from provision.cluster import inventory_plan, port_restriction, resize, servers, versions
 from provision.cluster.cluster import Cluster
 from provision.cluster.declaration import Declaration
 from provision.cluster.driver_choice import DriverChoice, select_driver
@@ -178,6 +178,7 @@ def propose(
     """
     state = store.read()
     present = Cluster.from_state(store, state) if state else None
+    request = replace(request, can_resize=bool(present and resize.resizing_driver(present)))
     declaration, request = inventory_plan.declare(store, state, request)
     servers.require_free(store, declaration.servers)
     choice = select_driver(store, state, declaration, driver, driver_options)
@@ -189,6 +190,7 @@ def propose(
     refuse_dependent_settings(cluster)
 
     machines = _machines(present, cluster)
+    resizes = resize.changes(cluster, machines, request) if present else []
     new_servers, failures = servers.find_new(cluster, _drivers_view(cluster), progress)
     preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
     endpoints, skip = split_by_state(cluster.endpoints, machines)
@@ -225,6 +227,7 @@ def propose(
         losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
         result = replace(result, effects=losses)
     changes = [_with_contents(change, survey) for change in result.changes]
+    changes += resizes
     changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
     for section in SECTIONS.values() if install else [owner]:
         changes += section.changes(preview, survey)

@@ -53,6 +53,7 @@ class ClusterRequest:
         node_releases: maps the names or numbers of nodes to their Debian releases.
         availability, labels: map the names of nodes to their values; see ``DeclaredNode``.
         subnet, has_consul, insecure_consul, drain_managers, autolock: see ``Declaration``.
+        can_resize: whether the driver can change the CPUs and the memory of existing machines.
     """
 
     nodes: int | None = None
@@ -74,6 +75,7 @@ class ClusterRequest:
     insecure_consul: bool | None = None
     drain_managers: bool | None = None
     autolock: bool | None = None
+    can_resize: bool = False
 
     @property
     def selects_releases(self) -> bool:
@@ -112,7 +114,7 @@ def apply(
         **{**_given(present, _SETTINGS), **_given(request, _SETTINGS)},
     )
     if existing is not None:
-        _refuse_changed_machines(existing, declaration)
+        _refuse_changed_machines(existing, declaration, can_resize=request.can_resize)
     if request.manager_names:
         declaration = declaration.with_managers(request.manager_names)
     for node in declaration.nodes:
@@ -358,12 +360,14 @@ def _managers_with_roles(
     return [*declared, *free][: request.managers]
 
 
-def _refuse_changed_machines(present: Declaration, new: Declaration) -> None:
+def _refuse_changed_machines(present: Declaration, new: Declaration, *, can_resize: bool) -> None:
     old_values, new_values = (
         {**dataclasses.asdict(declaration.defaults), "subnet": declaration.subnet}
         for declaration in (present, new)
     )
     for name, old in old_values.items():
+        if can_resize and name in ("cpus", "memory"):
+            continue
         is_same = (
             is_same_image(old, new_values[name]) if name == "image" else old == new_values[name]
         )

@@ -20,6 +20,7 @@ from provision.cluster import (
     ownership,
     port_restriction,
     preflight,
+    resize,
     servers,
     versions,
 )
@@ -89,7 +90,7 @@ def phases(*, has_consul: bool = True) -> list[Phase[UpContext]]:
     return [
         Phase("Leaving nodes", remove_nodes, changes=("promote", "demote", "remove")),
         Phase("Node image", prepare_image),
-        Phase("Machines", create_machines, changes=("create", "adopt", "start")),
+        Phase("Machines", create_machines, changes=("create", "adopt", "start", "resize")),
         Phase("Connections", connect),
         Phase(software, install, changes=("configure", "restart")),
     ]
@@ -285,7 +286,9 @@ def prepare_image(context: UpContext, output: PhaseOutput) -> None:
 
 
 def create_machines(context: UpContext, output: PhaseOutput) -> None:
-    """Create or start machines that are not running, and issue the certificates of all nodes."""
+    """Resize, create and start machines, and issue the certificates of all nodes."""
+    resized = context.plan.nodes("resize")
+    resize.apply(context.cluster, resized, output.progress)
     names = create_missing(context.cluster, context.specs, output.progress)
     stopped = context.plan.nodes("start")
 
@@ -300,7 +303,8 @@ def create_machines(context: UpContext, output: PhaseOutput) -> None:
     docker_tls.ensure(context.cluster)
     consul_tls.ensure(context.cluster)
     counts = Counter(context.machines.values())
-    changes = ("created", "adopted", "started", "running")
+    counts["resized"] = len(resized)
+    changes = ("created", "adopted", "started", "running", "resized")
     output.result = ", ".join(f"{counts[name]} {name}" for name in changes if counts[name])
 
 

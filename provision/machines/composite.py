@@ -20,6 +20,11 @@ class CompositeDriver:
         self._main = main
         self._others = dict(others)
 
+    @property
+    def main(self) -> Driver:
+        """The driver of all machines that have no driver of their own."""
+        return self._main
+
     def of(self, machine: str) -> Driver:
         """Return the driver of a machine."""
         return self._others.get(machine, self._main)

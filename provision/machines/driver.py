@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from provision import hostport
 from provision.errors import UsageError
@@ -250,3 +250,20 @@ class Driver(Protocol):
         ...
 
     def logs(self, cluster: ClusterSpec, name: str, lines: int = 20) -> str: ...
+
+
+@runtime_checkable
+class ResizingDriver(Protocol):
+    """Optional methods of a driver that can change the CPUs and the memory of existing machines."""
+
+    def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
+        """Check that machines can have these sizes. Some may not exist yet. Change nothing.
+
+        Raises:
+            UsageError: the machines would not fit on their host, or one uses too much memory.
+        """
+        ...
+
+    def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
+        """Give a running or stopped machine the CPUs and the memory of ``spec``. Keep its data."""
+        ...

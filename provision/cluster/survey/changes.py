@@ -12,10 +12,10 @@ class Change:
     """A planned change to one node.
 
     Parameters:
-        verb: ``create``, ``adopt``, ``start``, ``promote``, ``demote``, ``remove``, ``configure``
-            or ``restart``. `up` does not make the others: ``update`` is a change that `bootstrap`
-            makes, ``version`` a declared version that is not installed, and ``undeclared`` a
-            server that is no longer in ``provision.yaml``.
+        verb: ``create``, ``adopt``, ``start``, ``resize``, ``promote``, ``demote``, ``remove``,
+            ``configure`` or ``restart``. `up` does not make the others: ``update`` is a change that
+            `bootstrap` makes, ``version`` a declared version that is not installed, and
+            ``undeclared`` a server that is no longer in ``provision.yaml``.
         details: a description for users.
         program: ``docker`` or ``consul``, if the change restarts that program.
         setting: the name of the setting that changes, if it is a single one.

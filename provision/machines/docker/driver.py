@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, TypeVar
 from provision.errors import MachineError, UsageError, did_you_mean
 from provision.machines import host_limits, subnets
 from provision.machines.docker import boot as docker_boot
+from provision.machines.docker import limits, volumes
 from provision.machines.docker import network as docker_network
-from provision.machines.docker import volumes
 from provision.machines.docker.disk import ContainerDisk
 from provision.machines.docker.engine import Engine, docker_errors, unusable_engine_error
 from provision.machines.docker.engine_host import EngineHost, check_shape, disk_note
@@ -191,6 +191,17 @@ class DockerDriver:
                 container.wait()
             else:
                 container.stop(timeout=_STOP_TIMEOUT)
+
+    def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
+        check_shape(self._engine.info, specs)
+        for spec in specs:
+            if container := self._find(cluster, spec.name):
+                limits.require_room(container, spec)
+
+    def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
+        container = self._get(cluster, spec.name)
+        limits.require_room(container, spec)  # Tasks may have moved here since the check.
+        limits.update(self._engine, container, spec)
 
     def destroy(self, cluster: ClusterSpec, name: str) -> None:
         def remove() -> None:
@@ -390,7 +401,7 @@ def _address(network: Network, container: Container) -> str:
 
 def _machine(container: Container) -> Machine:
     state, detail = _STATES.get(container.status, (MachineState.BROKEN, container.status))
-    limits, container_state = container.attrs["HostConfig"], container.attrs["State"]
+    config, container_state = container.attrs["HostConfig"], container.attrs["State"]
     if state is MachineState.STOPPED and container_state.get("OOMKilled"):
         detail = "killed: out of memory"
     return Machine(
@@ -398,7 +409,7 @@ def _machine(container: Container) -> Machine:
         index=int(container.labels.get(INDEX, 0)),
         state=state,
         driver=DockerDriver.name,
-        cpus=limits["NanoCpus"] / 1_000_000_000 or None,
-        memory=limits["Memory"] // MIB or None,
+        cpus=config["NanoCpus"] / 1_000_000_000 or None,
+        memory=config["Memory"] // MIB or None,
         detail=detail,
     )

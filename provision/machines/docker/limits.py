@@ -1,0 +1,67 @@
+"""Change the limits of a node's container while it exists."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from provision.errors import UsageError
+from provision.machines.docker.engine import Engine, docker_errors
+from provision.machines.docker.node import MIB
+
+if TYPE_CHECKING:
+    from docker.models.containers import Container
+
+    from provision.machines.driver import MachineSpec
+
+_HEADROOM = 1.1
+"""A node needs some memory beyond what it uses, or the kernel kills one of its processes."""
+
+
+def used_memory(statistics: Mapping[str, Any]) -> int:
+    """Return the MiB that a container uses, without the page cache, which the kernel can reclaim.
+
+    Parameters:
+        statistics: ``memory_stats`` of the Engine's ``GET /containers/ID/stats``.
+    """
+    counters = statistics.get("stats") or {}
+    cache = sum(  # With cgroup v1, only the totals include the cgroups of systemd's units.
+        counters.get(f"total_{name}", counters.get(name, 0))
+        for name in ("active_file", "inactive_file")
+    )
+    return math.ceil(max(int(statistics.get("usage", 0) - cache), 0) / MIB)
+
+
+def require_room(container: Container, spec: MachineSpec) -> None:
+    """Raise UsageError if a lower memory limit would kill processes of a node."""
+    limit = container.attrs["HostConfig"]["Memory"]
+    if container.status not in ("running", "paused") or 0 < limit <= spec.memory * MIB:
+        return
+    with docker_errors(f"read the memory usage of {spec.name}", spec.name):
+        statistics: Any = container.stats(stream=False, one_shot=True)
+    used = used_memory(statistics.get("memory_stats") or {})
+    if spec.memory < (needed := math.ceil(used * _HEADROOM)):
+        raise UsageError(
+            f"{spec.name} uses {used} MiB of memory, so a limit of {spec.memory} MiB could kill "
+            "its processes",
+            hint=f"set memory to at least {needed}, or scale services down first",
+        )
+
+
+def update(engine: Engine, container: Container, spec: MachineSpec) -> None:
+    """Set the limits of a container, which need not run."""
+    from docker.errors import APIError
+
+    api = engine.client.api
+    limits = {
+        "Memory": spec.memory * MIB,
+        "MemorySwap": spec.memory * MIB,
+        "NanoCpus": round(spec.cpus * 1_000_000_000),
+    }
+    # The SDK's ``update_container`` cannot set NanoCpus.
+    url = f"{api.base_url}/v{api.api_version}/containers/{container.id}/update"
+    with docker_errors(f"resize {spec.name}", spec.name):
+        response = api.post(url, json=limits, timeout=api.timeout)
+        if not response.ok:
+            raise APIError(response.reason, response, explanation=response.text.strip())
