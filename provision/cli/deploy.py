@@ -55,7 +55,14 @@ def command() -> None:
     multiple=True,
     metavar="FILE",
     help="Compose file (version 3), or '-' for standard input. Later files override earlier ones. "
-    "Repeatable.",
+    "Repeatable. [default: compose.yaml or docker-compose.yml]",
+)
+@click.option(
+    "--env-file",
+    "env_files",
+    multiple=True,
+    metavar="FILE",
+    help="Read variables from a file. Repeatable. [default: .env, unless -c is given]",
 )
 @click.option("-C", "--check", is_flag=True, help="Show what would change, without changing it.")
 @click.option("-D", "--diff", is_flag=True, help="Show which settings change.")
@@ -80,6 +87,7 @@ def stack(
     /,
     name: str,
     files: tuple[str, ...],
+    env_files: tuple[str, ...],
     check: bool,
     diff: bool,
     exit_on_change: bool,
@@ -91,22 +99,20 @@ def stack(
 ) -> int:
     """Deploy a stack from Compose files, and wait until it runs.
 
-    ${VARIABLES} in the files are replaced from the environment. Only differences are applied, so a
-    second run changes nothing.
+    Without -c, this reads compose.yaml (or another usual name), its override file, and .env from
+    the current folder. ${VARIABLES} in the files are replaced from the environment, then from .env
+    or --env-file. Only differences are applied, so a second run changes nothing.
 
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections.
     """
-    from provision.cluster.workloads import stacks
+    from provision.cluster.workloads import project, stacks
     from provision.report.text import diff_lines
 
+    inputs = project.find_files(name, files, env_files)
     if not files:
-        raise UsageError(
-            "the Compose file is missing", hint=f"run `provision deploy stack -c FILE {name}`"
-        )
-    definition = stacks.read_stack(name, files, os.environ)
-    for warning in definition.warnings:
-        click.secho(f"warning: {warning}", fg="yellow", err=True)
+        progress("", f"using {', '.join([*inputs.compose, *inputs.variables])}")
+    definition = project.read_project(name, inputs, os.environ, _warn).stack
     cluster = open_cluster(ctx)
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
@@ -120,6 +126,10 @@ def stack(
         state = "deployed" if detach else "running"
         click.echo(f"stack {name} on cluster {cluster.name}: {state}")
     return 3 if exit_on_change and result["changed"] else 0
+
+
+def _warn(warning: str) -> None:
+    click.secho(f"warning: {warning}", fg="yellow", err=True)
 
 
 @command.command("example")

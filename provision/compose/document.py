@@ -26,17 +26,22 @@ class Document:
     Parameters:
         parts: ``services``, ``networks`` and so on.
         warnings: messages about unset variables and ignored keys.
+        at: the last file.
     """
 
     parts: Mapping[str, Section]
     warnings: list[str]
+    at: Location | None = None
 
 
-def read_document(sources: Sequence[Source], variables: Mapping[str, str]) -> Document:
+def read_document(
+    sources: Sequence[Source], variables: Mapping[str, str], ignored_keys: Sequence[str] = ()
+) -> Document:
     """Read compose files and merge them. Later files override earlier ones.
 
     Parameters:
         variables: the values for ``${NAME}``.
+        ignored_keys: more top-level keys to accept.
 
     Raises:
         DataError: a file is not YAML or not a compose file, or a required variable is not set.
@@ -54,14 +59,15 @@ def read_document(sources: Sequence[Source], variables: Mapping[str, str]) -> Do
         file = Section(interpolation.fill(data, start), source.name, start)
         if not file:
             raise DataError("this compose file is empty", at=start)
-        file.allow_only((*PARTS, "version"))
+        file.allow_only((*PARTS, "version", *ignored_keys))
         _check_version(file)
         for part in PARTS:
             entries = long_form.expand(part, file.raw(part), source)
             if part != "services" and entries:
                 _redeclare(merged[part], Section(entries, part, start), warnings)
             merged[part] = merge(part, merged[part], entries)
-    return Document({part: Section(merged[part], part, at) for part in PARTS}, warnings)
+    parts = {part: Section(merged[part], part, at) for part in PARTS}
+    return Document(parts, warnings, at if sources else None)
 
 
 def _check_version(file: Section) -> None:

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.compose.document import read_document
+from provision.compose.document import Document, read_document
 from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
 from provision.compose.sources import Source
-from provision.errors import DataError, Location, UsageError
+from provision.errors import DataError, UsageError
 
 _NAME = re.compile(r"^[a-zA-Z0-9][a-zA-Z0-9_.-]*$")
 
@@ -57,16 +57,24 @@ def load_stack(name: str, sources: Sequence[Source], variables: Mapping[str, str
         DataError: a file is not valid.
         UsageError: the name is not valid.
     """
+    check_stack_name(name)
+    return stack_of(name, read_document(sources, variables))
+
+
+def check_stack_name(name: str) -> None:
+    """Raise UsageError if a stack cannot have this name."""
     if not _NAME.match(name):
         raise UsageError(
             f"'{name}' is not a valid name for a stack",
             hint="use letters, digits, '_', '.' and '-', starting with a letter or digit",
         )
-    document = read_document(sources, variables)
+
+
+def stack_of(name: str, document: Document) -> Stack:
+    """Return the stack that merged compose files describe. Raises DataError."""
     parts, warnings = document.parts, document.warnings
     if not parts["services"]:
-        at = Location(sources[-1].name) if sources else None
-        raise DataError("this compose file has no services", at=at)
+        raise DataError("this compose file has no services", at=document.at)
     names = Names(name, parts)
     services = [
         service_spec(section, key, names, warnings) for key, section in parts["services"].sections()

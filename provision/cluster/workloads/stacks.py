@@ -69,7 +69,12 @@ def read_stack(name: str, files: Sequence[str], variables: Mapping[str, str]) ->
         DataError: a file is invalid.
         UsageError: the stack's name is invalid.
     """
-    return load_stack(name, in_first_folder([_source(file) for file in files]), variables)
+    return load_stack(name, read_sources(files), variables)
+
+
+def read_sources(files: Sequence[str]) -> list[Source]:
+    """Read Compose files from this machine, without parsing them. Raises DataError."""
+    return in_first_folder([_source(file) for file in files])
 
 
 def deploy(

@@ -1,0 +1,139 @@
+"""Find and read the Compose files and variables of `provision deploy stack`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from provision.cluster.workloads.stacks import read_sources
+from provision.compose.document import read_document
+from provision.compose.dotenv import parse_dotenv
+from provision.compose.stack import Stack, check_stack_name, stack_of
+from provision.errors import DataError, UsageError
+from provision.text_files import read_bytes
+
+COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+DOTENV = ".env"
+
+
+@dataclass(frozen=True, slots=True)
+class ProjectFiles:
+    """The Compose files, and the files with the values of their variables."""
+
+    compose: Sequence[str]
+    variables: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Project:
+    """A stack, as its files describe it."""
+
+    stack: Stack
+
+
+def find_files(stack: str, files: Sequence[str], env_files: Sequence[str]) -> ProjectFiles:
+    """Return the given files, or else the usual ones in the current folder.
+
+    Raises:
+        UsageError: there is no Compose file.
+    """
+    if files:
+        return ProjectFiles(files, env_files)
+    main = next((Path(name) for name in COMPOSE_FILES if Path(name).is_file()), None)
+    if main is None:
+        raise UsageError(
+            f"the Compose file is missing: {Path.cwd()} contains none of "
+            f"{', '.join(COMPOSE_FILES)}",
+            hint=f"run `provision deploy stack -c FILE {stack}`, or change to the file's folder",
+        )
+    overrides = [f"{main.stem}.override{suffix}" for suffix in (main.suffix, ".yaml", ".yml")]
+    compose = [main.name, *[name for name in overrides if Path(name).is_file()][:1]]
+    return ProjectFiles(compose, env_files or ([DOTENV] if Path(DOTENV).is_file() else []))
+
+
+def read_project(
+    name: str,
+    files: ProjectFiles,
+    environment: Mapping[str, str],
+    warn: Callable[[str], None],
+) -> Project:
+    """Read and validate a project, without contacting a node.
+
+    Parameters:
+        environment: variables that override those in the files.
+        warn: called with each warning, also before an error, which the warning may explain.
+
+    Raises:
+        DataError: a file is invalid.
+        UsageError: the stack's name is invalid.
+    """
+    check_stack_name(name)
+    warnings: list[str] = []
+    values: dict[str, str] = {}
+    for file in files.variables:
+        values |= _read_variables(Path(file), {**values, **environment}, warnings)
+    variables = _TrackedVariables({**values, **environment})
+    sources = read_sources(files.compose)
+    document = None
+    try:
+        document = read_document(sources, variables, ignored_keys=("name",))
+        return Project(stack_of(name, document))
+    finally:
+        warnings += document.warnings if document else []
+        folders = [Path(sources[0].folder), Path.cwd()]
+        for warning in (*warnings, *_ignored_dotenv(folders, files, variables.missing)):
+            warn(warning)
+
+
+class _TrackedVariables(Mapping[str, str]):
+    """Variables that record the names that were looked up in vain."""
+
+    def __init__(self, values: Mapping[str, str]) -> None:
+        self._values = values
+        self.missing: set[str] = set()
+
+    def __getitem__(self, name: str) -> str:
+        if name not in self._values:
+            self.missing.add(name)
+        return self._values[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+
+def _read_variables(path: Path, known: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
+    try:
+        text = read_bytes(path).decode()
+    except OSError as error:
+        raise DataError(
+            f"cannot read {path}: {error.strerror}", hint="pass a readable file to --env-file"
+        ) from None
+    except UnicodeDecodeError:
+        raise DataError(f"{path} is not UTF-8", hint="save the file as UTF-8") from None
+    return parse_dotenv(text, str(path), known, warnings)
+
+
+def _ignored_dotenv(
+    folders: Sequence[Path], files: ProjectFiles, missing: set[str]
+) -> Iterator[str]:
+    """Yield a note per ``.env`` that was not read although it defines missing variables."""
+    seen = {Path(file).resolve() for file in files.variables}
+    for path in (folder / DOTENV for folder in folders):
+        if not missing or not path.is_file() or path.resolve() in seen:
+            continue
+        seen.add(path.resolve())
+        try:
+            names = sorted(missing.intersection(_read_variables(path, {}, [])))
+        except DataError:
+            continue  # The file may belong to another program.
+        if names:
+            shown = DOTENV if path.parent == Path.cwd() else path
+            option = "--env-file" if files.variables else "-c"
+            yield (
+                f"{shown} defines {', '.join(names)}, but is not read with {option}; "
+                f"add `--env-file {shown}` to use it"
+            )

@@ -1,0 +1,85 @@
+"""Read the variables of a ``.env`` file. Messages never contain a part of a value.
+
+Source: https://docs.docker.com/compose/how-tos/environment-variables/variable-interpolation/
+"""
+
+from __future__ import annotations
+
+import re
+from collections import ChainMap
+from collections.abc import Mapping
+
+from provision.compose.interpolation import Variables
+from provision.errors import DataError, Location
+
+_BLANK_LINES = re.compile(r"(?:\s+|#[^\n]*)*")
+_ASSIGNMENT = re.compile(
+    r"""(?:export[ \t]+)?(?P<name>[\w.-]+)[ \t]*
+    (?:[=:](?:
+        [ \t]*'(?P<single>(?:\\'|[^'])*)'
+        | [ \t]*"(?P<double>(?:\\.|[^"\\])*)"
+        | (?![ \t]*['"])(?P<bare>[^\n]*)
+    ))?
+    [ \t]*(?:\#[^\n]*)?(?:\n|\Z)""",
+    re.VERBOSE | re.DOTALL,
+)
+_ESCAPES = {"n": "\n", "r": "\r", "t": "\t", "\\": "\\", '"': '"', "$": "$$"}
+_LITERAL_DOLLAR = re.compile(r"\$\$|\$(?![A-Za-z_{])")
+_QUOTE_HINT = "put the value in single quotes to keep its dollar signs"
+
+
+def parse_dotenv(
+    text: str, name: str, environment: Mapping[str, str], warnings: list[str]
+) -> dict[str, str]:
+    """Return the variables that a file defines.
+
+    Parameters:
+        name: the file's name in messages.
+        environment: the values for ``${NAME}`` in the file. They override earlier lines.
+        warnings: receives a warning per value that refers to an unset variable.
+
+    Raises:
+        DataError: a line is not valid.
+    """
+    text = text.lstrip("\ufeff").replace("\r\n", "\n")
+    values: dict[str, str] = {}
+    known = ChainMap(dict(environment), values)
+    position = 0
+    while True:
+        blank = _BLANK_LINES.match(text, position)
+        position = blank.end() if blank else position
+        if position == len(text):
+            return values
+        at = Location(name, text.count("\n", 0, position) + 1, 1)
+        line = _ASSIGNMENT.match(text, position)
+        if line is None:
+            # An error with a location would show the line, which may contain a password.
+            raise DataError(
+                f"line {at.line} of {name} does not define a variable",
+                hint="write NAME=value, close its quotes, or put # in front of a comment",
+            )
+        position = line.end()
+        if line["single"] is not None:
+            values[line["name"]] = line["single"].replace("\\'", "'")
+        elif line["double"] is not None:
+            value = re.sub(r"\\(.)", lambda pair: _ESCAPES.get(pair[1], pair[0]), line["double"])
+            values[line["name"]] = _expand(line["name"], value, known, at, warnings)
+        elif line["bare"] is not None:
+            value = re.split(r"[ \t]#", line["bare"])[0].strip()
+            values[line["name"]] = _expand(line["name"], value, known, at, warnings)
+
+
+def _expand(
+    name: str, value: str, known: Mapping[str, str], at: Location, warnings: list[str]
+) -> str:
+    subject = f"the value of {name} in line {at.line} of {at.file}"
+    problems: list[str] = []
+    try:
+        expanded = Variables(known, problems).text(_LITERAL_DOLLAR.sub("$$", value), at)
+    except DataError:
+        raise DataError(
+            f"{subject} contains an invalid or unset ${{VARIABLE}}", hint=_QUOTE_HINT
+        ) from None
+    if any("has no value" in problem for problem in problems):
+        warnings.append(f"{subject} refers to an unset variable; {_QUOTE_HINT}")
+    return expanded

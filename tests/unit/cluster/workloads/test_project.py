@@ -1,0 +1,108 @@
+"""`deploy stack` finds its files and variables, and reports mistakes before it contacts a node."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from provision.cluster.workloads.project import COMPOSE_FILES, Project, find_files, read_project
+from provision.compose.dotenv import parse_dotenv
+from provision.errors import DataError, UsageError
+
+WEB = "name: other\nservices:\n  web:\n    image: web:${TAG:-none}\n"
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path(".env").write_text("TAG=sesame\nUNUSED=1\n")
+
+
+def read(
+    files: Sequence[str] = (), env_files: Sequence[str] = (), **environment: str
+) -> tuple[str, list[str]]:
+    """Return the image of the first service, and the warnings."""
+    warnings: list[str] = []
+    inputs = find_files("shop", files, env_files)
+    return images(read_project("shop", inputs, environment, warnings.append))[0], warnings
+
+
+def images(project: Project) -> list[str]:
+    return [spec["TaskTemplate"]["ContainerSpec"]["Image"] for spec in project.stack.services]
+
+
+@pytest.mark.parametrize("name", COMPOSE_FILES)
+def test_the_usual_names_are_found_with_dotenv(name: str) -> None:
+    Path(name).write_text(WEB)
+    assert read() == ("web:sesame", [])
+    assert read(TAG="2") == ("web:2", [])
+
+
+def test_the_override_file_is_read_only_without_c() -> None:
+    Path("compose.yaml").write_text(WEB)
+    Path("compose.override.yml").write_text("services: {web: {image: other}}")
+    assert read()[0] == "other"
+    assert read(["compose.yaml"])[0] == "web:none"
+
+
+def test_a_folder_without_a_compose_file_is_an_error() -> None:
+    with pytest.raises(UsageError, match=r"none of compose\.yaml"):
+        read()
+
+
+def test_a_virtual_environment_named_dotenv_is_not_read() -> None:
+    Path("compose.yaml").write_text(WEB)
+    Path(".env").unlink()
+    Path(".env").mkdir()
+    assert read() == ("web:none", [])
+
+
+def test_with_c_dotenv_is_only_mentioned() -> None:
+    Path("a.yml").write_text(WEB)
+    note = ".env defines TAG, but is not read with -c; add `--env-file .env` to use it"
+    assert read(["a.yml"]) == ("web:none", [note])
+    assert read(["a.yml"], TAG="2") == ("web:2", [])
+    Path("a.yml").write_text(WEB.replace(":-", ":?"))
+    warnings: list[str] = []
+    with pytest.raises(DataError, match="TAG is required"):
+        read_project("shop", find_files("shop", ["a.yml"], []), {}, warnings.append)
+    assert warnings == [note]
+
+
+def test_later_env_files_override_earlier_ones() -> None:
+    Path("a.yml").write_text(WEB)
+    Path("prod.env").write_text("TAG=${TAG}-2")
+    assert read(["a.yml"], [".env", "prod.env"]) == ("web:sesame-2", [])
+    with pytest.raises(DataError, match=r"cannot read missing\.env"):
+        read(["a.yml"], ["missing.env"])
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [
+        ("# comment\r\n\r\nexport A = b c # comment\r\n", "b c"),
+        ("A=b#c", "b#c"),
+        ("A=", ""),
+        ("A='$B\n#' # comment", "$B\n#"),
+        ('B=1\nA="${B}\\n\\$B\\""', '1\n$B"'),
+        ("A=5$ $$B", "5$ $B"),
+    ],
+)
+def test_dotenv_syntax(text: str, value: str) -> None:
+    assert parse_dotenv(text, ".env", {}, [])["A"] == value
+
+
+@pytest.mark.parametrize("text", ['A="sesame', "open sesame", "A=${sesame", "A=${B:?sesame}"])
+def test_errors_in_dotenv_hide_values(text: str) -> None:
+    with pytest.raises(DataError, match=r"line 2 of \.env") as error:
+        parse_dotenv(f"\n{text}", ".env", {}, [])
+    assert "sesame" not in f"{error.value} {error.value.hint}"
+
+
+def test_warnings_about_dotenv_hide_values() -> None:
+    warnings: list[str] = []
+    parse_dotenv("A=open$sesame", ".env", {}, warnings)
+    assert len(warnings) == 1
+    assert "sesame" not in warnings[0]
