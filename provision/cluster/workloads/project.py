@@ -9,6 +9,7 @@ from pathlib import Path
 from provision.cluster.workloads.stacks import read_sources
 from provision.compose.document import read_document
 from provision.compose.dotenv import parse_dotenv
+from provision.compose.image_names import check_image_names
 from provision.compose.stack import Stack, check_stack_name, stack_of
 from provision.errors import DataError, UsageError
 from provision.text_files import read_bytes
@@ -78,6 +79,7 @@ def read_project(
     document = None
     try:
         document = read_document(sources, variables, ignored_keys=("name",))
+        check_image_names(document.parts["services"])
         return Project(stack_of(name, document))
     finally:
         warnings += document.warnings if document else []

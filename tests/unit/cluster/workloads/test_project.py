@@ -106,3 +106,31 @@ def test_warnings_about_dotenv_hide_values() -> None:
     parse_dotenv("A=open$sesame", ".env", {}, warnings)
     assert len(warnings) == 1
     assert "sesame" not in warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("image", "reason"),
+    [
+        ("web:", "tag is empty"),
+        ("web:feature/x y", "lowercase letters"),
+        ("web:-1", "does not start with"),
+        ("/web:1", "part of it is empty"),
+        ("Web", "lowercase letters"),
+        ("web@sha256:12", "digest"),
+        ("w" * 256, "longer than 255"),
+    ],
+)
+def test_an_invalid_image_name_is_refused(image: str, reason: str) -> None:
+    Path("compose.yaml").write_text("services:\n  web:\n    image: $IMAGE\n")
+    with pytest.raises(DataError, match=reason) as error:
+        read(IMAGE=image)
+    assert str(error.value.at).startswith("compose.yaml:3")
+
+
+@pytest.mark.parametrize(
+    "image",
+    ["a", "a_b/c--d:V1.0_x", "Host.example:5000/a/b:1", "[::1]:5000/a", f"a:1@sha256:{'0' * 64}"],
+)
+def test_a_valid_image_name_is_accepted(image: str) -> None:
+    Path("compose.yaml").write_text("services:\n  web:\n    image: $IMAGE\n")
+    assert read(IMAGE=image) == (image, [])
