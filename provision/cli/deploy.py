@@ -42,6 +42,7 @@ def command() -> None:
 
     \b
     Examples:
+      provision deploy stack --build shop
       provision deploy stack -c compose.yml shop
       provision docker stack ps shop
     """
@@ -63,6 +64,14 @@ def command() -> None:
     multiple=True,
     metavar="FILE",
     help="Read variables from a file. Repeatable. [default: .env, unless -c is given]",
+)
+@click.option(
+    "--build", is_flag=True, help="Build the services' images, and send them to the nodes."
+)
+@click.option(
+    "--build-on-manager",
+    is_flag=True,
+    help="Like --build, but build on a manager even if this machine has Docker.",
 )
 @click.option("-C", "--check", is_flag=True, help="Show what would change, without changing it.")
 @click.option("-D", "--diff", is_flag=True, help="Show which settings change.")
@@ -88,6 +97,8 @@ def stack(
     name: str,
     files: tuple[str, ...],
     env_files: tuple[str, ...],
+    build: bool,
+    build_on_manager: bool,
     check: bool,
     diff: bool,
     exit_on_change: bool,
@@ -103,20 +114,38 @@ def stack(
     the current folder. ${VARIABLES} in the files are replaced from the environment, then from .env
     or --env-file. Only differences are applied, so a second run changes nothing.
 
+    An image that was rebuilt, by --build or before `provision image push`, is deployed under a tag
+    of its own, so a rollback returns to the build that ran before.
+
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections.
     """
-    from provision.cluster.workloads import project, stacks
+    from provision.cluster.workloads import builds, project, stacks, versions
     from provision.report.text import diff_lines
 
+    build = build or build_on_manager
+    if build and resolve_image != "never":
+        raise UsageError(
+            f"--build cannot be combined with --resolve-image {resolve_image}, because the built "
+            "images are in no registry",
+            hint="remove one of the options",
+        )
     inputs = project.find_files(name, files, env_files)
     if not files:
         progress("", f"using {', '.join([*inputs.compose, *inputs.variables])}")
-    definition = project.read_project(name, inputs, os.environ, _warn).stack
+    definition = project.read_project(name, inputs, os.environ, _warn, build=build)
     cluster = open_cluster(ctx)
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
-    result = stacks.deploy(cluster, definition, options, lambda line: progress("", prefix + line))
+
+    def show(line: str) -> None:
+        progress("", prefix + line)
+
+    built = builds.build_images(
+        cluster, definition.builds, show, on_manager=build_on_manager, check=check
+    )
+    prepared = versions.Versions(cluster, options, show, _warn).prepare(definition.stack, built)
+    result = stacks.deploy(cluster, prepared, options, show)
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from provision.compose.section import Section, text_of
@@ -58,6 +59,8 @@ class LongForm:
         for name, section in entries.sections():
             if part == "services":
                 expanded[name] = self._service(section, _copy(entries.raw(name)), source)
+                if "build" in section:
+                    expanded[name]["build"] = _long_build(section)
             elif part in ("secrets", "configs"):
                 expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
             elif "labels" in section:
@@ -240,6 +243,20 @@ def _extra_hosts(section: Section) -> dict[str, tuple[str, ...]]:
             raise section.invalid("extra_hosts", "a list of name:address")
         addresses[name] = (*addresses.get(name, ()), address.strip("[]"))
     return addresses
+
+
+def _long_build(section: Section) -> Any:
+    """Return ``build`` in a form that can be merged. It is validated only if it is built."""
+    build = section.raw("build")
+    if isinstance(build, str):
+        return _mapping(section.location("build"), context=build)
+    if isinstance(build, dict):
+        build = _copy(build)
+        for key in ("args", "labels"):
+            if isinstance(build.get(key), list):
+                with suppress(DataError):
+                    build[key] = section.section("build").pairs(key)
+    return build
 
 
 def _parse_env_file(

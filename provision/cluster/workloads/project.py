@@ -7,9 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.workloads.stacks import read_sources
+from provision.compose.build import Build, require_images, take_builds
 from provision.compose.document import read_document
 from provision.compose.dotenv import parse_dotenv
 from provision.compose.image_names import check_image_names
+from provision.compose.service import IGNORED_KEYS
 from provision.compose.stack import Stack, check_stack_name, stack_of
 from provision.errors import DataError, UsageError
 from provision.text_files import read_bytes
@@ -28,9 +30,10 @@ class ProjectFiles:
 
 @dataclass(frozen=True, slots=True)
 class Project:
-    """A stack, as its files describe it."""
+    """A stack, and the images to build for it."""
 
     stack: Stack
+    builds: Sequence[Build] = ()
 
 
 def find_files(stack: str, files: Sequence[str], env_files: Sequence[str]) -> ProjectFiles:
@@ -58,12 +61,15 @@ def read_project(
     files: ProjectFiles,
     environment: Mapping[str, str],
     warn: Callable[[str], None],
+    *,
+    build: bool = False,
 ) -> Project:
     """Read and validate a project, without contacting a node.
 
     Parameters:
         environment: variables that override those in the files.
         warn: called with each warning, also before an error, which the warning may explain.
+        build: read the ``build:`` sections.
 
     Raises:
         DataError: a file is invalid.
@@ -79,13 +85,18 @@ def read_project(
     document = None
     try:
         document = read_document(sources, variables, ignored_keys=("name",))
-        check_image_names(document.parts["services"])
-        return Project(stack_of(name, document))
+        services = document.parts["services"]
+        check_image_names(services)
+        builds = take_builds(name, services, Path(sources[0].folder), variables) if build else []
+        require_images(services)
+        if build and not builds:
+            warnings.append("--build has no effect, because no service has a build section")
+        return Project(stack_of(name, document), builds)
     finally:
         warnings += document.warnings if document else []
         folders = [Path(sources[0].folder), Path.cwd()]
         for warning in (*warnings, *_ignored_dotenv(folders, files, variables.missing)):
-            warn(warning)
+            warn(warning.replace(IGNORED_KEYS["build"], "add --build to build the image"))
 
 
 class _TrackedVariables(Mapping[str, str]):

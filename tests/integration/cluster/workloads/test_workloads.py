@@ -264,6 +264,84 @@ def test_deploy_rm_removes_all_objects_of_a_stack(lab: CommandLine) -> None:
     assert "shop" not in lab.on(1, "docker secret ls; docker config ls; docker network ls")
 
 
+BUILT_STACK = """
+services:
+  web:
+    image: built:1
+    build: .
+    stop_signal: SIGKILL
+    ports: [{target: 80, published: 8082, mode: host}]
+    deploy: {mode: global, endpoint_mode: dnsrr, update_config: {parallelism: 0, monitor: 1s}}
+"""
+DOCKERFILE = """
+FROM provision/probe:1
+COPY index.html /www/
+ENTRYPOINT ["/bin/busybox", "httpd", "-f", "-p", "80", "-h", "/www"]
+"""
+
+
+def serves(lab: CommandLine, page: str) -> bool:
+    """Wait until all nodes serve a page on the port of BUILT_STACK."""
+    nodes = addresses(lab)
+
+    def is_served() -> bool:
+        try:
+            return all(get(node, "/", 8082) == (200, page) for node in nodes)
+        except OSError:
+            return False
+
+    return eventually(is_served)
+
+
+def test_a_rebuild_is_deployed_and_rolled_back(lab: CommandLine, tmp_path: Path) -> None:
+    (tmp_path / "compose.yaml").write_text(BUILT_STACK)
+    (tmp_path / "Dockerfile").write_text(DOCKERFILE)
+    deploy = ("deploy", "stack", "-c", str(tmp_path / "compose.yaml"), "--detach", "built")
+    for page in ("one", "two"):
+        (tmp_path / "index.html").write_text(page)
+        output = lab.run(*deploy, "--build-on-manager").stdout
+        assert serves(lab, page)
+    assert ": 1 of 2 layers" in output
+    assert "nothing to change" in lab.run(*deploy, "--build-on-manager").stdout
+    assert "nothing to change" in lab.run(*deploy).stdout
+    docker(lab, "service", "rollback", "--detach", "built_web")
+    assert serves(lab, "one")
+    (tmp_path / "Dockerfile").write_text(DOCKERFILE + "COPY missing /\n")
+    assert "cannot build built:1" in lab.run(*deploy, "--build-on-manager", expect=2).stderr
+    lab.run("deploy", "rm", "--yes", "built")
+
+
+@pytest.mark.long
+def test_an_image_pushed_under_the_same_tag_is_deployed_and_rolled_back(
+    lab: CommandLine, tmp_path: Path
+) -> None:
+    file, archive = tmp_path / "compose.yaml", str(tmp_path / "image.tar")
+    file.write_text(BUILT_STACK.replace("built:1", "pushed:1"))
+    deploy = ("deploy", "stack", "-c", str(file), "pushed")
+
+    def push(page: str, *options: str) -> None:
+        (tmp_path / "index.html").write_text(page)
+        contents = ["--deb", "busybox-static", "--add", f"{tmp_path}/index.html:/www/index.html"]
+        entrypoint = "/bin/busybox httpd -f -p 80 -h /www"
+        lab.run("image", "pack", "pushed:1", *contents, "--entrypoint", entrypoint, "-o", archive)
+        lab.run("image", "push", archive, *options)
+
+    push("one")
+    lab.run(*deploy)
+    assert services(lab)["pushed_web"][0] == "pushed:1"
+    push("two", "--nodes", lab.node(1))
+    assert "do not all have the same pushed:1" in lab.run(*deploy, "--exit-on-change").stderr
+    push("two")
+    lab.run(*deploy, "--check", "--exit-on-change", expect=3)
+    assert services(lab)["pushed_web"][0] == "pushed:1"
+    lab.run(*deploy)
+    assert serves(lab, "two")
+    lab.run(*deploy, "--exit-on-change")
+    docker(lab, "service", "rollback", "--detach", "pushed_web")
+    assert serves(lab, "one")
+    lab.run("deploy", "rm", "--yes", "pushed")
+
+
 def test_the_web_example_requires_its_password(lab: CommandLine) -> None:
     lab.run("deploy", "example", "web")
     address = addresses(lab)[0]

@@ -134,3 +134,43 @@ def test_an_invalid_image_name_is_refused(image: str, reason: str) -> None:
 def test_a_valid_image_name_is_accepted(image: str) -> None:
     Path("compose.yaml").write_text("services:\n  web:\n    image: $IMAGE\n")
     assert read(IMAGE=image) == (image, [])
+
+
+def read_builds(text: str) -> Project:
+    Path("compose.yaml").write_text(text)
+    Path("app").mkdir()
+    Path("app/Dockerfile").touch()
+    return read_project("My_Shop", find_files("shop", [], []), {}, pytest.fail, build=True)
+
+
+def test_build_sections_are_merged_and_their_images_get_names() -> None:
+    Path("compose.override.yaml").write_text("services: {web: {build: {args: [TAG, UNSET, A=1]}}}")
+    project = read_builds("services: {web: {build: app}, db: {image: 'db:1'}}")
+    assert images(project) == ["my-shop-web", "db:1"]
+    (build,) = project.builds
+    assert (build.image, build.context) == ("my-shop-web:latest", Path("app").resolve())
+    assert build.args == {"TAG": "sesame", "A": "1"}
+
+
+@pytest.mark.parametrize(
+    ("services", "reason"),
+    [
+        ("a: {build: missing}", "not a folder on this machine"),
+        ("a: {build: .}", "Dockerfile, which does not exist"),
+        ("a: {build: {context: app, secrets: [a]}}", "has no 'secrets'"),
+        (f"a: {{build: app, image: 'a@sha256:{'0' * 64}'}}", "not a name for a build"),
+        ("a: {build: app, image: a}, b: {build: {context: app, target: b}, image: a}", "other set"),
+    ],
+)
+def test_an_invalid_build_is_refused(services: str, reason: str) -> None:
+    with pytest.raises(DataError, match=reason):
+        read_builds(f"services: {{{services}}}")
+
+
+def test_without_build_the_messages_name_the_option() -> None:
+    Path("compose.yaml").write_text("services: {web: {build: missing, image: web}}")
+    assert "add --build" in read()[1][0]
+    Path("compose.yaml").write_text("services: {web: {build: missing}}")
+    with pytest.raises(DataError, match="has no image") as error:
+        read()
+    assert "--build" in str(error.value.hint)

@@ -1,0 +1,175 @@
+"""Build the images of a stack, with this machine's Docker or on a manager."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import uuid
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+
+from provision.agent.docker.build import build as build_on_engine
+from provision.agent.docker.images import content_of, find_image
+from provision.agent.engine_api import Engine
+from provision.agent.task import ModuleFailed
+from provision.cluster.cluster import Cluster
+from provision.cluster.engines import engine_errors, manager_of
+from provision.cluster.images.source import ImageSource, local_engine
+from provision.cluster.workloads.versions import add_name, version_name
+from provision.compose.build import Build
+from provision.errors import ProvisionError, TaskFailed
+
+_CLIENT_VARIABLE = re.compile(
+    r"PATH|HOME|TMPDIR|(DOCKER|BUILDX|BUILDKIT|LD|SSH|XDG)_.*|.*_PROXY", re.I
+)
+"""Variables that would change how the docker client itself works."""
+_SHOWN_LINES = 20
+_HINT = "correct the Dockerfile or its files, and deploy again; no service was changed"
+
+
+def build_images(
+    cluster: Cluster,
+    builds: Sequence[Build],
+    progress: Callable[[str], None],
+    *,
+    on_manager: bool = False,
+    check: bool = False,
+) -> dict[str, ImageSource | None]:
+    """Build images, and tag each with its version.
+
+    Parameters:
+        on_manager: build on a manager even if this machine can build.
+        check: build nothing on a manager.
+
+    Returns:
+        The source per image name, or None for a build that ``check`` skipped.
+
+    Raises:
+        TaskFailed: a build failed.
+    """
+    if not builds:
+        return {}
+    node, manager = manager_of(cluster)
+    local = None if on_manager else _local_builder(manager, progress)
+    engine, location = (local, "this machine") if local else (manager, node)
+    sources: dict[str, ImageSource | None] = {}
+    for build in builds:
+        if check and local is None:
+            progress(f"{build.image} would be built on {node}")
+            sources[build.image] = None
+            continue
+        progress(f"building {build.image} on {location}")
+        # The real name may belong to a running service, and must not move before the deployment.
+        temporary_name = f"provision-build:{uuid.uuid4().hex}"
+        try:
+            if local:
+                _run_client(build, temporary_name)
+            else:
+                _run_on_manager(manager, node, build, temporary_name)
+            sources[build.image] = _tag_version(engine, location, build, temporary_name)
+        finally:
+            with suppress(ModuleFailed):
+                engine.delete(f"/images/{temporary_name}", {"noprune": True})
+    return sources
+
+
+def _local_builder(manager: Engine, progress: Callable[[str], None]) -> Engine | None:
+    """Return this machine's Engine, or None if it cannot build images for the nodes."""
+    if shutil.which("docker") is None:
+        progress("this machine has no docker command")
+        return None
+    try:
+        engine = local_engine()
+        architecture = engine.get("/version").get("Arch")
+    except (ModuleFailed, ProvisionError) as error:
+        progress(f"cannot use this machine's Docker: {error.message}")
+        return None
+    with engine_errors():
+        if architecture == manager.get("/version").get("Arch"):
+            return engine
+    progress(f"this machine's Docker builds for {architecture}, which the nodes do not run")
+    return None
+
+
+def _tag_version(engine: Engine, location: str, build: Build, name: str) -> ImageSource:
+    with engine_errors():
+        image = find_image(engine, name)
+        if image is None:
+            raise TaskFailed(
+                f"the build of {build.image} left no image on the Docker Engine at {engine.host}",
+                hint="run `docker buildx use default`, or add --build-on-manager",
+            )
+        content = content_of(image)
+        version = version_name(build.image, content)
+        add_name(engine, name, version)
+    return ImageSource({version: content}, int(image.get("Size") or 0), location, engine=engine)
+
+
+def _run_client(build: Build, name: str) -> None:
+    command = ["docker", "build", f"--tag={name}", f"--file={build.dockerfile}", "--force-rm"]
+    settings = {"target": build.target, "network": build.network, "platform": build.platform}
+    command += [f"--{option}={value}" for option, value in settings.items() if value]
+    command += [f"--label={label}={value}" for label, value in build.labels.items()]
+    command += [f"--cache-from={image}" for image in build.cache_from]
+    command += ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
+    # Other users can read a process's arguments, but not its environment.
+    environment = dict(os.environ)
+    for argument, value in build.args.items():
+        if _CLIENT_VARIABLE.fullmatch(argument) and environment.get(argument) != value:
+            command.append(f"--build-arg={argument}={value}")
+        else:
+            environment[argument] = value
+            command.append(f"--build-arg={argument}")
+    sys.stdout.flush()
+    code = subprocess.call(
+        [*command, str(build.context)], env=environment, stdin=subprocess.DEVNULL
+    )
+    if code:
+        raise TaskFailed(
+            f"cannot build {build.image}: docker build exited with code {code}", hint=_HINT
+        )
+
+
+def _run_on_manager(engine: Engine, node: str, build: Build, name: str) -> None:
+    options = {
+        "path": str(build.context),
+        "dockerfile": str(build.dockerfile),
+        "args": build.args,
+        "labels": build.labels,
+        "cache_from": build.cache_from or None,
+        "target": build.target,
+        "network": build.network,
+        "platform": build.platform,
+        "nocache": build.no_cache,
+        "pull": build.pull,
+        "rm": True,
+    }
+    try:
+        with _without_logins():
+            build_on_engine(engine, name, options)
+    except ModuleFailed as failure:
+        lines = [
+            line for line in str(failure.result.get("stdout", "")).splitlines() if line.strip()
+        ]
+        output = "\n".join(["; last lines:", *lines[-_SHOWN_LINES:]]) if lines else ""
+        raise TaskFailed(
+            f"cannot build {build.image}: {failure.message}{output}", host=node, hint=_HINT
+        ) from None
+
+
+@contextmanager
+def _without_logins() -> Iterator[None]:
+    """Hide the user's registry credentials, which a build would all send to the manager."""
+    previous = os.environ.get("DOCKER_CONFIG")
+    with tempfile.TemporaryDirectory() as empty_folder:
+        os.environ["DOCKER_CONFIG"] = empty_folder
+        try:
+            yield
+        finally:
+            del os.environ["DOCKER_CONFIG"]
+            if previous is not None:
+                os.environ["DOCKER_CONFIG"] = previous

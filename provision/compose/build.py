@@ -1,0 +1,122 @@
+"""Read the ``build:`` sections of services.
+
+Source: https://docs.docker.com/reference/compose-file/build/
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from provision.agent.docker.registries import full_name, is_id
+from provision.compose.section import Section
+from provision.errors import DataError
+
+_KEYS = (
+    "args", "cache_from", "context", "dockerfile", "labels", "network", "no_cache", "pull",
+    "target",
+)  # fmt: skip
+
+
+@dataclass(frozen=True, slots=True)
+class Build:
+    """The settings of one image's build.
+
+    Parameters:
+        image: the name in the Compose file, with its tag.
+    """
+
+    image: str
+    context: Path
+    dockerfile: Path
+    args: Mapping[str, str] = field(repr=False)
+    labels: Mapping[str, str]
+    cache_from: list[str]
+    target: str | None
+    network: str | None
+    platform: str | None
+    no_cache: bool
+    pull: bool
+
+
+def take_builds(
+    stack: str, services: Section, folder: Path, variables: Mapping[str, str]
+) -> list[Build]:
+    """Remove the ``build:`` sections from services, name their images, and return the builds.
+
+    Parameters:
+        folder: the folder that relative paths start from.
+        variables: the values of build arguments that have none.
+
+    Raises:
+        DataError: a section is invalid, or its folder or Dockerfile does not exist.
+    """
+    builds: dict[str, Build] = {}
+    for name, service in services.sections():
+        if "build" not in service:
+            continue
+        image = service.text("image") or _default_name(stack, name)
+        if "@" in image or is_id(image):
+            raise service.invalid("image", "a name for a build", "write NAME or NAME:TAG")
+        build = _build(service, full_name(image), folder, variables)
+        if builds.setdefault(build.image, build) != build:
+            raise DataError(
+                f"{service.name} builds image {image} with other settings than an earlier service",
+                at=service.location("build"),
+                hint="give it another image name, or remove one of the build sections",
+            )
+        settings = services.raw(name)
+        settings["image"] = image
+        del settings["build"]
+        settings.pop("platform", None)
+    return list(builds.values())
+
+
+def require_images(services: Section) -> None:
+    """Raise DataError for a service that has only a ``build:`` section."""
+    for _, service in services.sections():
+        if "build" in service and not service.text("image"):
+            raise DataError(
+                f"{service.name} has no image", at=service.at, hint="add --build to build it"
+            )
+
+
+def _default_name(stack: str, service: str) -> str:
+    return "-".join(re.findall(r"[a-z0-9]+", f"{stack} {service}".lower()))
+
+
+def _build(service: Section, image: str, folder: Path, variables: Mapping[str, str]) -> Build:
+    section = service.section("build")
+    section.allow_only(_KEYS)
+    path = section.text("context") or "."
+    context = (folder / (Path(path).expanduser() if path.startswith("~/") else path)).resolve()
+    if not context.is_dir():
+        raise section.invalid(
+            "context", "a folder on this machine", f"write a path that starts at {folder}"
+        )
+    dockerfile = context / (section.text("dockerfile") or "Dockerfile")
+    if not dockerfile.is_file():
+        raise DataError(
+            f"{section.name} needs {dockerfile}, which does not exist",
+            at=section.location("dockerfile"),
+            hint="create the file, or set dockerfile to its path in the context",
+        )
+    args = {
+        name: variables.get(name) if value is None else value
+        for name, value in section.pairs("args").items()
+    }
+    return Build(
+        image,
+        context,
+        dockerfile,
+        {name: value for name, value in args.items() if value is not None},
+        section.labels("labels"),
+        section.texts("cache_from"),
+        section.text("target"),
+        section.text("network"),
+        service.text("platform"),
+        bool(section.flag("no_cache")),
+        bool(section.flag("pull")),
+    )
