@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import click
 
 from provision import grouping
+from provision.cli import layout
 from provision.cli.context import color, settings
 from provision.terminal import clean
 
@@ -30,13 +31,35 @@ def progress(machine: str, line: str) -> None:
 
 def heading(text: str) -> None:
     """Print a bold line."""
-    click.secho(text, bold=True)
+    paragraph(click.style(text, bold=True))
+
+
+def paragraph(text: str, indent: int = 2) -> None:
+    """Print text, which a terminal shows wrapped at spaces and with a hanging indent."""
+    click.echo(fitted(text, indent))
+
+
+def fitted(text: str, indent: int = 2) -> str:
+    """Return text wrapped for the terminal, or unchanged if the output goes elsewhere.
+
+    Indented lines after the first stay whole, because they are commands to copy or lines of a log.
+    """
+    if (width := layout.terminal_width()) is None:
+        return text
+    lines: list[str] = []
+    for line in text.split("\n"):
+        is_verbatim = lines and line.startswith(" ")
+        lines += [line] if is_verbatim else layout.wrap(line, width, " " * indent)
+    return "\n".join(lines)
 
 
 def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-    """Print aligned columns without borders, so that `grep` and `awk` can process them."""
-    for line in _table_lines(headers, rows):
-        click.echo(line)
+    """Print aligned columns without borders, so that `grep` and `awk` can process them.
+
+    Only on a terminal can a row take several lines.
+    """
+    for block in filter(None, _table_blocks(headers, rows)):
+        click.echo(block)
 
 
 def node_table(
@@ -57,23 +80,20 @@ def node_table(
         return tuple(grouping.pattern(str(cell), str(row[column])) for cell in cells)
 
     groups = grouping.grouped(rows, lambda row: str(row[column]), without_identity)
-    header, *lines = _table_lines(headers, [row for row, _ in groups])
-    click.echo(header)
+    header, *lines = _table_blocks(headers, [row for row, _ in groups])
+    if header:
+        click.echo(header)
     for line, (_, others) in zip(lines, groups, strict=True):
         click.echo(line)
         if others:
             nodes = clean(grouping.names(others, complete=name_all))
-            click.echo(f"  and {len(others)} more like it: {nodes} (-v lists them)")
+            paragraph(f"  and {len(others)} more like it: {nodes} (-v lists them)", 4)
 
 
-def _table_lines(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> list[str]:
+def _table_blocks(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> list[str]:
     cells = [[clean(str(cell)) for cell in row] for row in rows]
-    widths = [max(len(headers[i]), *(len(row[i]) for row in cells), 0) for i in range(len(headers))]
-
-    def line(row: Sequence[str]) -> str:
-        return "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True))
-
-    return [click.style(line(headers).rstrip(), bold=True), *(line(row).rstrip() for row in cells)]
+    header, *blocks = layout.table_blocks(headers, cells, layout.terminal_width())
+    return [header and click.style(header, bold=True), *blocks]
 
 
 def steps(commands: Sequence[tuple[str, str]]) -> None:
@@ -81,9 +101,14 @@ def steps(commands: Sequence[tuple[str, str]]) -> None:
     options = settings(click.get_current_context())
     commands = [(options.with_cluster(command), purpose) for command, purpose in commands]
     width = max(len(command) for command, _ in commands)
-    is_wide = any(width + len(purpose) > 75 for _, purpose in commands)
+    columns = layout.terminal_width()
+    is_wide = any(width + len(purpose) + 5 > min(columns or 80, 80) for _, purpose in commands)
     click.echo()
     heading("next:")
     for command, purpose in commands:
-        styled = click.style(command if is_wide else command.ljust(width), fg="green")
-        click.echo(f"  {styled}" + ("\n      " if is_wide else "   ") + purpose)
+        if is_wide:
+            shown = layout.wrap_command(command, columns - 2, "    ") if columns else command
+            click.echo(f"  {click.style(shown, fg='green')}")
+            paragraph(f"      {purpose}", 6)
+        else:
+            click.echo(f"  {click.style(command.ljust(width), fg='green')}   {purpose}")

@@ -11,7 +11,7 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.operation import delete_volumes_option
-from provision.cli.output import heading, node_table, steps
+from provision.cli.output import fitted, heading, node_table, paragraph, steps
 from provision.cli.shape_options import pairs, request_from, shape_options, up_command
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.terminal import clean, quantity
@@ -114,13 +114,14 @@ def command(
     else:
         show(name, result)
         for effect in result.effects:
-            click.echo(str(effect))
+            paragraph(str(effect))
         for line in (*result.addresses, *(f"warning: {text}" for text in result.warnings)):
-            click.echo(clean(str(line)))
+            paragraph(clean(str(line)))
         if commands := _next_steps(result, options):
             steps(commands)
     for server, error in result.failures.items():
-        settings(ctx).warn(f"`up` would refuse {server}: {error.render()}")
+        warning = fitted(f"warning: `up` would refuse {server}: {error.render()}")
+        settings(ctx).warn(warning.removeprefix("warning: "))
     return 3 if exit_on_change and result.changes else 0
 
 
@@ -185,10 +186,10 @@ def show(name: str, plan: Plan) -> None:
     ]
     node_table(("PHASE", "CHANGE", "NODE", ""), rows, name_all=plan.reduces)
     if cost := plan.cost():
-        click.echo(cost)
+        paragraph(cost)
     for variable, values in plan.variables.items():
         old, new = ("(not set)" if value is None else value for value in values)
-        click.echo(clean(f"{variable}: {old} -> {new}"))
+        paragraph(clean(f"{variable}: {old} -> {new}"))
 
 
 def _document(name: str, plan: Plan) -> dict[str, Any]:

@@ -12,7 +12,7 @@ import click
 from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.deprecated.json_keys import with_old_keys
-from provision.cli.output import heading, node_table, steps
+from provision.cli.output import heading, node_table, paragraph, steps
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
@@ -74,9 +74,9 @@ def _show(status: Status, options: Settings) -> None:
     )
     click.echo()
     if status.certificates:
-        click.echo(f"first to expire: {status.certificates[0]}")
+        paragraph(f"first to expire: {status.certificates[0]}")
     for warning in status.warnings:
-        click.secho(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow")
+        paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
     _show_checks(status, options)
     if repair := status.repair:
         steps([repair])
@@ -109,13 +109,14 @@ def _show_checks(status: Status, options: Settings) -> None:
         if options.verbosity and not findings:
             lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
     for line in explanations.lines(condense=not options.verbosity):
-        click.secho(line, fg="red")
+        paragraph(click.style(line, fg="red"))
     for line in lines:
-        click.echo(line)
+        paragraph(line, 6)
     passed_by_area = Counter(c.name.partition(".")[0] for c in status.checks if not c.findings)
     if passed_by_area:
         areas = ", ".join(f"{area} {count}" for area, count in passed_by_area.items())
-        click.secho(f"{quantity(passed_by_area.total(), 'check')} passed: {areas}", fg="green")
+        summary = f"{quantity(passed_by_area.total(), 'check')} passed: {areas}"
+        paragraph(click.style(summary, fg="green"))
 
 
 def _document(status: Status) -> dict[str, Any]:
