@@ -11,7 +11,7 @@ from typing import Self, TextIO
 from provision import grouping
 from provision.report.console import PlainScreen, Screen, terminal_abilities
 from provision.report.narration import Display, Line, Narrator
-from provision.report.progress import PhaseRow, Progress, UnderWay
+from provision.report.progress import TEXT_WIDTH, PhaseRow, Progress, UnderWay
 from provision.report.record import CommandRecord, Recorder
 from provision.report.results import failure_message, message
 from provision.report.text import seconds
@@ -244,8 +244,12 @@ class PhaseOutput:
             return self._detail
         latest = entries[-1]
         hosts = [entry.host for entry in entries if entry.path == latest.path]
-        task = clean(latest.output or latest.path.rpartition(" : ")[2])
-        return task if len(hosts) == len(self._hosts) else f"{grouping.names(hosts)}: {task}"
+        step = clean(latest.step)
+        if len(hosts) == len(self._hosts):
+            return step
+        text = f"{grouping.names(hosts)}: {step}"
+        is_cut_off = len(text) > TEXT_WIDTH and len(hosts) > 1
+        return f"{len(hosts)} nodes: {step}" if is_cut_off else text
 
     def end(self, *, failed: bool) -> None:
         """End the phase, and show its result if it has one."""

@@ -14,7 +14,7 @@ from rich.table import Table
 from rich.text import Text
 
 from provision.report.narration import Line
-from provision.report.progress import Follower, PhaseRow, UnderWay
+from provision.report.progress import TEXT_WIDTH, Follower, PhaseRow, UnderWay
 from provision.report.text import seconds
 from provision.terminal import clean
 
@@ -92,15 +92,15 @@ class LiveScreen:
     def _table(self) -> RenderableType:
         now = time.time()
         entries = self._slow_tasks(now)
-        table = Table.grid(padding=(0, 1))
+        table = Table.grid(padding=(0, 1), expand=True)
         table.add_column(no_wrap=True)
         table.add_column(no_wrap=True, justify="right")
-        table.add_column(no_wrap=True, overflow="ellipsis")
+        table.add_column(no_wrap=True, overflow="ellipsis", ratio=1)
         for entry in entries[:_MAX_HOSTS]:
             table.add_row(
                 Text(clean(f"  {entry.host}"), "bold"),
                 seconds(now - entry.since),
-                Text(clean(entry.output or entry.path), "dim"),
+                _activity(entry),
             )
         if len(entries) > _MAX_HOSTS:
             table.add_row(f"  and {len(entries) - _MAX_HOSTS} more", "", "")
@@ -135,5 +135,12 @@ class PhaseScreen(LiveScreen):
         return Group(*(Text(str(row), no_wrap=True, overflow="ellipsis") for row in rows))
 
 
-def _shorten(text: str, width: int = 44) -> str:
+def _activity(entry: UnderWay) -> Text:
+    """Return the step, and after it the last line of its output."""
+    if entry.output in ("", entry.step):
+        return Text(clean(entry.output or entry.path))
+    return Text.assemble(clean(entry.step), (clean(f"  {entry.output}"), "dim"))
+
+
+def _shorten(text: str, width: int = TEXT_WIDTH) -> str:
     return text if len(text) <= width else f"{text[: width - 1]}…"

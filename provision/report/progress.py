@@ -9,6 +9,9 @@ from provision.runner import events
 from provision.runner.events import Event, Status
 from provision.terminal import clean
 
+TEXT_WIDTH = 44
+"""The width of the column that shows a phase's step or result."""
+
 
 class PhaseRow(NamedTuple):
     """The line of a command's phase.
@@ -24,7 +27,7 @@ class PhaseRow(NamedTuple):
 
     def __str__(self) -> str:
         """Return columns that fit in 80 characters, unless the title or the result is long."""
-        return f" {self.mark:1} {self.title:18} {self.text:44} {self.duration:>9}"
+        return f" {self.mark:1} {self.title:18} {self.text:{TEXT_WIDTH}} {self.duration:>9}"
 
 
 class UnderWay(NamedTuple):
@@ -33,6 +36,7 @@ class UnderWay(NamedTuple):
     Parameters:
         since: seconds since the epoch.
         output: the last line of the task's output.
+        attempt: the number of the attempt, from 1.
     """
 
     host: str
@@ -40,6 +44,13 @@ class UnderWay(NamedTuple):
     path: str
     since: float
     output: str = ""
+    attempt: int = 1
+
+    @property
+    def step(self) -> str:
+        """Return the task's name without its role, and the attempt if it is not the first."""
+        name = self.path.rpartition(" : ")[2]
+        return name if self.attempt == 1 else f"{name} (attempt {self.attempt})"
 
 
 class Follower(Protocol):
@@ -76,7 +87,8 @@ class Progress:
         if entry is None or entry.task_id != event.task_id:
             return
         if isinstance(event, events.Retrying):
-            output = f"{entry.path.rpartition(' : ')[2]} (attempt {event.attempts + 1})"
+            entry = entry._replace(attempt=event.attempts + 1)
+            output = entry.step
         else:
             lines = [line for line in clean(event.text).split("\n") if line.strip()]
             if not lines:

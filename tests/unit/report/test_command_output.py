@@ -14,6 +14,7 @@ from provision.runner.events import (
     ALWAYS_SHOWN,
     HostFinished,
     ItemFinished,
+    Output,
     PlayStarted,
     RunFinished,
     Status,
@@ -166,3 +167,16 @@ def test_a_terminal_shows_what_a_phase_waits_for() -> None:
         phase.result = "1 created"
     output.close()
     assert stream.getvalue().count("\x1b[?25l") == stream.getvalue().count("\x1b[?25h")
+
+
+def test_a_running_phase_shows_its_step_and_not_the_output() -> None:
+    hosts = [f"a-long-cluster-node-{number}" for number in (1, 2, 3)]
+    phase = CommandOutput().phase("Software")
+    phase(PlayStarted(name="Install", hosts=hosts))
+    phase(TaskStarted(task_id=1, path="docker : Install Docker", module="apt", hosts=hosts))
+    phase(Output(task_id=1, host=hosts[2], text="Get:1 http://deb.example/debian bookworm\n"))
+    texts = []
+    for host in hosts:
+        texts.append(phase.row().text)
+        phase(HostFinished(task_id=1, host=host, status=Status.OK, result={}))
+    assert texts == ["Install Docker", "2 nodes: Install Docker", f"{hosts[2]}: Install Docker"]
