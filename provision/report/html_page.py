@@ -20,6 +20,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
 from provision import errors
+from provision.report import causes
 from provision.report.record import (
     CheckRecord,
     CommandRecord,
@@ -135,13 +136,10 @@ def page(record: CommandRecord) -> str:
     """Return the page as HTML."""
     plays = _plays(record)
     tasks = [task for play in plays for task in play.tasks]
-    failures = [
-        (task, group) for task in tasks for group in task.groups if group.status in _FAILURES
-    ]
+    failures = causes.of_tasks(task.record for task in tasks) + causes.of_checks(record.checks)
     hosts = _hosts(record, tasks)
     lanes = _lanes(record, tasks, [host.name for host in hosts])
     first_start = min((bar.start for lane in lanes for bar in lane.bars), default=0.0)
-    failed_checks = [check for check in record.checks if check.outcome == "failed"]
     script, style = (_FOLDER.joinpath(name).read_text("utf-8") for name in ("page.js", "page.css"))
     digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
     return (
@@ -153,10 +151,10 @@ def page(record: CommandRecord) -> str:
             began=datetime.fromtimestamp(record.began, UTC).strftime("%Y-%m-%d %H:%M UTC"),
             facts=_facts(record, plays, hosts),
             failures=failures,
-            failed_checks=failed_checks,
             phases=[phase for phase in record.phases if phase.result and not record.checks],
             hosts=hosts,
             lanes=lanes,
+            legend=_legend(lanes),
             first=first_start,
             span=max([first_start + 0.001, *(end for lane in lanes for end in lane.ends)])
             - first_start,
@@ -322,6 +320,20 @@ def _lanes(record: CommandRecord, tasks: Sequence[Task], hosts: Sequence[str]) -
     for start, number, outcome in sorted(outcomes, key=lambda entry: entry[:2]):
         lanes[outcome.host].add(start, outcome.duration, _status(outcome), number)
     return [lane for lane in (phases, *drills, *lanes.values()) if lane.bars]
+
+
+def _legend(lanes: Sequence[Lane]) -> dict[str, str]:
+    """Return the meaning of each color that the timeline uses, by CSS class."""
+    same_color = {"failed phase": "failed", "unreachable": "failed", "rescued": "ignored"}
+    used = {same_color.get(bar.status, bar.status) for lane in lanes for bar in lane.bars}
+    meanings = {
+        "phase": "phase",
+        "ok": "no change",
+        "changed": "changed",
+        "ignored": "failure ignored or rescued",
+        "failed": "failed or unreachable",
+    }
+    return {status: meaning for status, meaning in meanings.items() if status in used}
 
 
 def _areas(checks: Iterable[CheckRecord]) -> dict[str, list[CheckRecord]]:

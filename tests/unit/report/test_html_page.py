@@ -126,3 +126,44 @@ def test_skipped_checks_do_not_count_as_passed() -> None:
     for outcome in ("passed", "skipped"):
         record.checks.append(CheckRecord("consul", "leader", "", outcome, ""))
     assert "1 check passed, 1 skipped" in Page(page(record)).text
+
+
+def test_the_legend_explains_the_colors_that_the_timeline_uses() -> None:
+    record = CommandRecord("provision play")
+    record(TaskStarted(task_id=1, path="copy a file", module="copy"))
+    for host, status in (("n1", Status.UNREACHABLE), ("n2", Status.OK)):
+        record(HostFinished(task_id=1, host=host, status=status, result={}))
+    legend = page(record).partition('aria-label="Legend">')[2].partition("</ul>")[0]
+    assert Page(legend).text.strip().splitlines() == ["no change", "failed or unreachable"]
+
+
+def failure_boxes(record: CommandRecord) -> list[str]:
+    section = page(record).partition("<h2>Failures</h2>")[2].partition("</section>")[0]
+    return [Page(f"<details{box}").text for box in section.split("<details")[1:]]
+
+
+def test_a_stopped_node_is_one_box_before_other_failures() -> None:
+    record = CommandRecord("provision verify")
+    stopped = "n1 cannot be reached: its machine is stopped"
+    record.checks += [
+        CheckRecord("machine", "disk", "n2", "failed", "n2 has only 3 MiB"),
+        CheckRecord("machine", "disk", "n3", "failed", "n3 has only 4 MiB"),
+        CheckRecord("machine", "disk", "n1", "failed", stopped),
+        CheckRecord("consul", "kv", "", "failed", stopped),
+        CheckRecord("swarm", "nodes", "", "failed", "n1 is down\nn10 is drained"),
+    ]
+    node, disks, drained = failure_boxes(record)
+    assert node.count(stopped) == 1 and "n1 is down" in node
+    assert "Affects machine: disk; consul: kv; swarm: nodes" in node
+    assert "failed on n2, n3" in disks and "n2 has only 3 MiB\nn3 has only 4 MiB" in disks
+    assert "n10 is drained" in drained and "n1 is down" not in drained
+
+
+def test_hosts_that_fail_alike_share_a_box() -> None:
+    record = CommandRecord("provision play")
+    record(TaskStarted(task_id=1, path="install", module="apt"))
+    for host, text in (("n1", "n1 is full"), ("n2", "n2 is full"), ("n3", "no such package")):
+        record(HostFinished(task_id=1, host=host, status=Status.FAILED, result={"msg": text}))
+    full, missing = failure_boxes(record)
+    assert "failed on n1, n2" in full and "n2 is full" in full
+    assert "failed on n3" in missing
