@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import click
 
@@ -63,28 +63,32 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
 
 
 def node_table(
-    headers: Sequence[str], rows: Sequence[Sequence[object]], *, name_all: bool = False
+    headers: Sequence[str],
+    rows: Sequence[Sequence[object]],
+    *,
+    name_all: bool = False,
+    failed: Collection[str] = (),
 ) -> None:
     """Print a table with a column NODE. Without -v, a long one shows many equal rows only once.
 
     Parameters:
         name_all: name every node of the omitted rows, however long that list is.
+        failed: the nodes whose rows are red.
     """
-    if len(rows) <= LONG_TABLE or settings(click.get_current_context()).verbosity:
-        table(headers, rows)
-        return
     column = headers.index("NODE")
 
     def without_identity(row: Sequence[object]) -> tuple[str, ...]:
         cells = (cell for header, cell in zip(headers, row, strict=True) if header != "ADDRESS")
         return tuple(grouping.pattern(str(cell), str(row[column])) for cell in cells)
 
-    groups = grouping.grouped(rows, lambda row: str(row[column]), without_identity)
+    groups: list[tuple[Sequence[object], list[str]]] = [(row, []) for row in rows]
+    if len(rows) > LONG_TABLE and not settings(click.get_current_context()).verbosity:
+        groups = grouping.grouped(rows, lambda row: str(row[column]), without_identity)
     header, *lines = _table_blocks(headers, [row for row, _ in groups])
     if header:
         click.echo(header)
-    for line, (_, others) in zip(lines, groups, strict=True):
-        click.echo(line)
+    for line, (row, others) in zip(lines, groups, strict=True):
+        click.echo(click.style(line, fg="red") if row[column] in failed else line)
         if others:
             nodes = clean(grouping.names(others, complete=name_all))
             paragraph(f"  and {len(others)} more like it: {nodes} (-v lists them)", 4)

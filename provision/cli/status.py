@@ -71,13 +71,14 @@ def _show(status: Status, options: Settings) -> None:
             )
             for node in status.nodes
         ],
+        failed={node.name for node in status.nodes if node.faults},
     )
     click.echo()
+    _show_checks(status, options)
     if status.certificates:
         paragraph(f"first to expire: {status.certificates[0]}")
     for warning in status.warnings:
         paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
-    _show_checks(status, options)
     if repair := status.repair:
         steps([repair])
         return
@@ -99,18 +100,19 @@ def _show_checks(status: Status, options: Settings) -> None:
     from provision.cluster.status import Explanations
 
     explanations = Explanations(status.nodes)
+    fail_mark = click.style("FAIL", fg="red")
     lines: list[str] = []
+    passed_lines: list[str] = []
     for check in status.checks:
         findings = [str(finding) for finding in check.findings]
         unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
-        fail_mark = click.style("FAIL", fg="red")
         visible_findings = findings if options.verbosity else grouping.condensed(unexplained)
         lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:
-            lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
+            passed_lines.append(f"{click.style('ok  ', fg='green')}  {check.description}")
     for line in explanations.lines(condense=not options.verbosity):
-        paragraph(click.style(line, fg="red"))
-    for line in lines:
+        paragraph(f"{fail_mark}  {click.style(line, fg='red')}", 6)
+    for line in (*lines, *passed_lines):
         paragraph(line, 6)
     passed_by_area = Counter(c.name.partition(".")[0] for c in status.checks if not c.findings)
     if passed_by_area:

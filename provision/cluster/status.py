@@ -39,6 +39,9 @@ MISSING, SILENT = "not installed", "no answer"
 
 CHECKS_AT_ONCE = 8
 
+_AFTER_ELECTION = 'Node moved to "unknown" state due to leadership change'
+"""Docker's message for each node that has not yet reported to a new leader."""
+
 
 class Fault(NamedTuple):
     """A fault of a node that makes all checks of some areas fail.
@@ -121,6 +124,7 @@ class Explanations:
     def __init__(self, nodes: Sequence[NodeStatus]) -> None:
         self._nodes = [node.name for node in nodes]
         self._counts = {fault: 0 for node in nodes for fault in node.faults}
+        self._managers = {node.name for node in nodes if node.roles.startswith("manager")}
         self._shown: set[str] = set()
 
     def faults(self, area: str, subject: str) -> list[Fault]:
@@ -140,7 +144,10 @@ class Explanations:
         for line in findings:
             subjects = (name for name in (*self._nodes, CLUSTER) if line.startswith(f"{name} "))
             subject = next(subjects, "")
-            if faults := self.faults(area, subject):
+            faults = self.faults(area, subject)
+            if not faults and _AFTER_ELECTION in line:  # The loss of the leader affects all nodes.
+                faults = [fault for name in self._managers for fault in self.faults(area, name)]
+            if faults:
                 causes.update(faults)
             elif not subject or line not in self._shown:
                 lines.append(line)
@@ -152,6 +159,8 @@ class Explanations:
     def lines(self, *, condense: bool = False) -> list[str]:
         """Return a line for each fault, with the number of checks that it explains.
 
+        Faults of whole machines come first, because they may cause the others.
+
         Parameters:
             condense: return a fault that many nodes have only once.
         """
@@ -160,7 +169,7 @@ class Explanations:
                 f"{fault.node} {fault.problem}"
                 + (f"; {quantity(count, 'check')} could not run there" if count else "")
             )
-            for fault, count in self._counts.items()
+            for fault, count in sorted(self._counts.items(), key=lambda item: bool(item[0].areas))
         ]
         return grouping.condensed(lines) if condense else lines
 

@@ -90,6 +90,24 @@ def test_status_shows_a_fault_or_a_finding_of_all_nodes_once(
     assert "FAIL  n1 is down (same for 29 more: n2 to n30)\nFAIL  n9 is drained" in text
 
 
+def test_status_marks_the_stopped_node_first_and_not_its_neighbors(
+    command: Command, tmp_path: Path
+) -> None:
+    nodes = [replace(node, roles="manager") for node in NODES[:3]]
+    reason = 'Node moved to "unknown" state due to leadership change in cluster'
+    unknown = Finding("n2", "is unknown in the swarm", reason)
+    assert f"FAIL  {unknown}" in command(status_of(tmp_path, nodes, unknown), "status")
+
+    nodes[0] = replace(nodes[0], consul="no answer")
+    nodes[2] = replace(nodes[2], state="stopped")
+    text = command(status_of(tmp_path, nodes, unknown, Finding("n2", "is drained")), "status")
+    assert text.split("\n\n")[1].splitlines() == [
+        "FAIL  n3 is stopped; 1 check could not run there",
+        "FAIL  n1 gets no answer from Consul",
+        "FAIL  n2 is drained",
+    ]
+
+
 def test_verify_shows_each_failure_of_all_nodes_once(command: Command) -> None:
     messages = {
         "clock": "{name} has a clock that differs by {number}.5 s",
