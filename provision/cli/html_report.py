@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+_SETTLE_TIMEOUT = 15.0
+"""Seconds to wait until the nodes have reported to a new swarm leader."""
+
 
 def html_option(function: F) -> F:
     """Add --html. The command records what it does in ``Settings.record``.
@@ -65,7 +68,16 @@ def _record_result(record: CommandRecord, common: Settings) -> Iterator[None]:
     finally:
         record.ended = time.time()
         if record.exit_code not in (None, EXIT_ABORTED):
-            from provision.cluster.nodes.listing import overview
+            _record_nodes(record, common)
 
-            record.nodes = overview(common.workspace, common.cluster, record.hosts)
-            record.cluster = common.cluster if record.nodes else ""
+
+def _record_nodes(record: CommandRecord, common: Settings) -> None:
+    """Record the nodes. After an election, the swarm calls them unknown for a few seconds."""
+    from provision.cluster.nodes.listing import overview
+    from provision.waiting import attempts
+
+    for _ in attempts(0 if record.exit_code else _SETTLE_TIMEOUT):
+        record.nodes = overview(common.workspace, common.cluster, record.hosts)
+        record.cluster = common.cluster if record.nodes else ""
+        if all(node.state != "unknown" for node in record.nodes):
+            return

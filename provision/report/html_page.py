@@ -128,7 +128,7 @@ class Host:
     @property
     def failed(self) -> bool:
         """Return whether a task or a check failed on the host, or the node is not ready."""
-        down = self.node is not None and self.node.state not in ("", "ready")
+        down = self.node is not None and self.node.is_down
         return down or any(status in self.counts for status in _FAILURES)
 
 
@@ -210,6 +210,9 @@ def _verdict(record: CommandRecord) -> tuple[str, str]:
         case None | errors.EXIT_ABORTED:
             return "failed", "Interrupted"
         case 0:
+            if count := sum(node.is_down for node in record.nodes):
+                verb = "is" if count == 1 else "are"
+                return "changed", f"Finished, but {quantity(count, 'node')} {verb} not ready"
             return "ok", "Succeeded"
         case 3:
             return "changed", "Found changes"

@@ -208,6 +208,11 @@ class NodeRecord:
     state: str = ""
     services: Mapping[str, int] = field(default_factory=dict)
 
+    @property
+    def is_down(self) -> bool:
+        """Return whether the swarm reports another state than ``ready``."""
+        return self.state not in ("", "ready")
+
 
 class ShownPhase(Protocol):
     """A phase of a command, as its output shows it."""

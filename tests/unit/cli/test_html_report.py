@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
+from provision.report.record import NodeRecord
 
 
 @pytest.mark.parametrize(
@@ -42,3 +43,22 @@ def test_a_report_shows_the_tasks_of_a_playbook(
     page = Path("page.html").read_text()
     assert "Succeeded: provision play site.yml" in page
     assert "Say hello" in page
+
+
+@pytest.mark.parametrize(
+    ("state", "headline"), [("ready", "Succeeded"), ("down", "Finished, but 1 node is not ready")]
+)
+def test_a_report_waits_for_an_election_and_its_headline_matches_the_nodes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, state: str, headline: str
+) -> None:
+    states = iter(["unknown", state])
+    monkeypatch.setattr(
+        "provision.cluster.nodes.listing.overview",
+        lambda *_: [NodeRecord("n1", "127.0.0.1", {"Swarm": "leader"}, next(states))],
+    )
+    monkeypatch.chdir(tmp_path)
+    Path("site.yml").write_text("- {hosts: localhost, gather_facts: false, tasks: []}\n")
+    assert run(["play", "site.yml", "-i", "localhost,", "--html", "page.html"]) == 0
+    page = Path("page.html").read_text()
+    assert f"<h1>{headline}</h1>" in page
+    assert f"127.0.0.1 · {state}" in page
