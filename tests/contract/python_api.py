@@ -16,6 +16,7 @@ from tests.contract.facts import Attributes, Facts, Key, one_of
 MODULES = (
     "provision.agent.spec",
     "provision.agent.task",
+    "provision.api",
     "provision.cli",
     "provision.cluster.up",
     "provision.compose",

@@ -1,0 +1,210 @@
+"""The operations on an existing cluster."""
+
+from __future__ import annotations
+
+import json
+import os
+import tempfile
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from provision.api.commands import run_command
+from provision.cli.context import Settings
+from provision.cluster.bootstrap import bootstrap
+from provision.cluster.cluster import Cluster as StoredCluster
+from provision.cluster.down import down
+from provision.cluster.workspace import select_cluster, selected_cluster
+from provision.errors import UsageError
+from provision.machines.store import ClusterStore
+
+if TYPE_CHECKING:
+    from fabric import Connection, ThreadingGroup
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlayResult:
+    """The result of a playbook that succeeded.
+
+    Parameters:
+        changed: the number of changed tasks by host. It is empty if nothing changed.
+        output: everything that `provision play` printed.
+    """
+
+    changed: Mapping[str, int]
+    output: str = field(repr=False)
+
+
+class Cluster:
+    """A cluster, from ``open_cluster``, ``create_cluster`` or ``throwaway_cluster``.
+
+    It holds no lock and no connection. If the cluster is removed and another one gets its name,
+    all methods raise UsageError.
+    """
+
+    def __init__(self, store: ClusterStore) -> None:
+        self._root, self._name, self._identity = store.root, store.name, store.read_identity()
+
+    def __repr__(self) -> str:
+        return f"<Cluster {self._name}>"
+
+    @property
+    def name(self) -> str:
+        """Return the cluster's name."""
+        return self._name
+
+    @property
+    def workspace(self) -> Path:
+        """Return the folder with the state of clusters, as in $PROVISION_DIR."""
+        return self._root
+
+    @property
+    def nodes(self) -> list[str]:
+        """Return the names of the nodes whose machines exist."""
+        return [node.name for node in self._open().nodes]
+
+    def bootstrap(self) -> None:
+        """Form the swarm and Consul, and wait until they work. This is idempotent.
+
+        Raises:
+            ProvisionError: a node does not answer, a playbook failed, or a check did not pass.
+        """
+        self._open()
+        bootstrap(self._root, self._name)
+
+    def play(
+        self,
+        playbook: str | os.PathLike[str],
+        *,
+        variables: Mapping[str, Any] | None = None,
+        limit: str | None = None,
+        check: bool = False,
+    ) -> PlayResult:
+        """Run a playbook on the cluster's inventory, as `provision play` does.
+
+        Parameters:
+            variables: extra variables, as with -e. They must be values that JSON can hold.
+            limit: a host pattern.
+            check: report what would change, but change nothing.
+
+        Raises:
+            CommandFailed: the playbook is not valid, matches no host, or failed on one.
+        """
+        store = self._open().store
+        with tempfile.TemporaryDirectory(prefix="provision-") as folder:
+            # Other users can read a process's arguments, but not this folder.
+            variables_file, events_file = Path(folder, "variables.json"), Path(folder, "events")
+            variables_file.write_text(as_json(variables), encoding="utf-8")
+            options = [
+                *("-i", str(store.inventory)),  # ansible.cfg may name other hosts.
+                *("-e", f"@{variables_file}"),
+                *("--json", str(events_file)),
+                *(() if limit is None else ("--limit", _pattern(limit))),
+                *(("--check",) if check else ()),
+            ]
+            output = run_command(store, "play", *options, "--", os.fspath(playbook))
+            events = map(json.loads, events_file.read_bytes().splitlines())
+            recap = [event["recap"] for event in events if "recap" in event][-1]
+        changed = {host: tally["changed"] for host, tally in recap.items() if tally["changed"]}
+        return PlayResult(changed=changed, output=output)
+
+    def verify(self, *paths: str | os.PathLike[str], keyword: str | None = None) -> None:
+        """Check the cluster, as `provision verify` does.
+
+        Parameters:
+            paths: your own test files.
+            keyword: run only matching checks, like pytest's -k.
+
+        Raises:
+            CommandFailed: a check failed, or none was selected.
+        """
+        options = ("-k", keyword) if keyword else ()
+        run_command(self._open().store, "verify", *options, "--", *map(os.fspath, paths))
+
+    def connection(self, node: str | int) -> Connection:
+        """Return Fabric's connection to a node, given its name or number.
+
+        The connection logs in when it is first used, and raises Unreachable if the node does not
+        answer or shows another host key than the pinned one. Its ``host`` is the node's name.
+
+        Raises:
+            UsageError: the node or its machine does not exist.
+        """
+        return _connection(self._open(), node)
+
+    def group(self, *nodes: str | int) -> ThreadingGroup:
+        """Return Fabric's group of these nodes, or of all. It runs commands in parallel.
+
+        Raises:
+            UsageError: a node or its machine does not exist.
+        """
+        from fabric import ThreadingGroup
+
+        cluster = self._open()
+        connections = (_connection(cluster, node) for node in nodes or cluster.declaration.names)
+        return ThreadingGroup.from_connections(dict.fromkeys(connections))
+
+    def remove(self) -> None:
+        """Remove the cluster with its machines and all their data, as `provision down --yes` does.
+
+        This does nothing if the cluster has been removed already.
+
+        Raises:
+            UsageError: the cluster belongs to another project or workspace, or is locked.
+            MachineError: something could not be removed. Call this method again.
+        """
+        store = ClusterStore(self._root, self._name)
+        if not store.directory.exists():
+            return
+        self._refuse_successor(store)
+        settings = Settings(named=self._name)
+        settings.workspace = self._root
+        settings.refuse_loss()
+        remove_cluster(store)
+
+    def _open(self) -> StoredCluster:
+        cluster = StoredCluster.open(self._root, self._name)
+        self._refuse_successor(cluster.store)
+        return cluster
+
+    def _refuse_successor(self, store: ClusterStore) -> None:
+        if self._identity and store.read_identity() != self._identity:
+            raise UsageError(
+                f"cluster '{self._name}' is not the one that this program opened, because its ID "
+                "has changed",
+                hint=f"call open_cluster({self._name!r}) if you mean the new cluster",
+            )
+
+
+def remove_cluster(store: ClusterStore) -> None:
+    """Remove a cluster, unless another workspace owns its nodes."""
+    down(store.root, store.name, progress=lambda machine, line: None)
+    if selected_cluster() == store.name:
+        select_cluster(None)
+
+
+def as_json(variables: Mapping[str, Any] | None) -> str:
+    """Return variables as JSON, with paths as text. Raises UsageError for other objects."""
+    try:
+        return json.dumps(dict(variables or {}), default=os.fspath, ensure_ascii=False)
+    except (TypeError, ValueError) as error:
+        raise UsageError(
+            f"the variables cannot be converted to JSON: {error}",
+            hint="use only text, paths, numbers, booleans, None, lists and dictionaries",
+        ) from None
+
+
+def _pattern(limit: str) -> str:
+    if not limit.strip():  # A list of hosts that turned out empty must not select all of them.
+        raise UsageError("the limit is empty", hint="name some hosts, or use None for all")
+    return limit
+
+
+def _connection(cluster: StoredCluster, node: str | int) -> Connection:
+    from provision.api.connections import connection_to
+
+    name = cluster.node(str(node)).name
+    if name not in cluster.endpoints:
+        cluster.require_machines()
+    return connection_to(cluster, name)

@@ -1,0 +1,68 @@
+"""Run `provision` in a child process.
+
+Playbooks load plugins and ansible.cfg into their process, and checks run pytest. Neither may
+affect the calling program, which may be pytest itself.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from dataclasses import dataclass, field
+
+from provision.cluster.workspace import VARIABLE
+from provision.errors import ProvisionError
+from provision.machines.store import ClusterStore
+
+_CLEANUP_TIMEOUT = 30.0
+"""Seconds that an interrupted command gets to remove what it has created."""
+
+
+@dataclass(eq=False)
+class CommandFailed(ProvisionError):
+    """A playbook or a check failed. The message ends with the output.
+
+    Parameters:
+        exit_code: the exit code of `provision play` or `provision verify`.
+        output: everything that the command printed.
+    """
+
+    exit_code: int = field(default=1, kw_only=True)
+    output: str = field(default="", kw_only=True)
+
+
+def run_command(store: ClusterStore, command: str, *arguments: str) -> str:
+    """Run a command on a cluster, and return its output. Raises CommandFailed."""
+    environment = {**os.environ, VARIABLE: str(store.root)}
+    environment.pop("PYTEST_ADDOPTS", None)  # These options are meant for the caller's pytest.
+    # -P keeps files in the current folder from replacing Python's modules.
+    program = [sys.executable, "-P", "-m", "provision", "--no-color", "--cluster", store.name]
+    with subprocess.Popen(
+        [*program, command, *arguments],
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        start_new_session=True,  # Otherwise, Ctrl-C would arrive twice.
+    ) as process:
+        try:
+            output, _ = process.communicate()
+        except BaseException:
+            process.send_signal(signal.SIGINT)
+            try:
+                process.communicate(timeout=_CLEANUP_TIMEOUT)
+            finally:
+                process.kill()
+            raise
+    if process.returncode:
+        raise CommandFailed(
+            f"`provision {command}` failed on cluster '{store.name}' with exit code "
+            f"{process.returncode}:\n{output.strip()}",
+            exit_code=process.returncode,
+            output=output,
+        )
+    return output

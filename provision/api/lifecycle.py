@@ -1,0 +1,139 @@
+"""Open existing clusters, and create new ones."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Any
+
+from provision.api.cluster import Cluster, as_json, remove_cluster
+from provision.cluster.cluster import Cluster as StoredCluster
+from provision.cluster.project_file import ProjectFile
+from provision.cluster.request import ClusterRequest
+from provision.cluster.up import up
+from provision.cluster.workspace import workspace
+from provision.errors import UsageError
+from provision.machines.driver import ClusterSpec
+from provision.machines.registry import get_driver
+from provision.machines.store import ClusterStore
+
+
+def open_cluster(name: str) -> Cluster:
+    """Return the cluster that `provision --cluster NAME` uses. This contacts no node.
+
+    Raises:
+        UsageError: the cluster does not exist.
+    """
+    return Cluster(StoredCluster.open(workspace(name), name).store)
+
+
+def create_cluster(
+    name: str,
+    *,
+    nodes: int = 3,
+    managers: int | None = None,
+    cpus: float | None = None,
+    memory: int | None = None,
+    release: str | None = None,
+    consul: bool = True,
+    driver: str | None = None,
+    variables: Mapping[str, Any] | None = None,
+) -> Cluster:
+    """Create new machines with Docker and Consul, as `provision up` does without provision.yaml.
+
+    After a failure, the machines stay: `provision --cluster NAME up` continues from there.
+
+    Parameters:
+        managers, cpus, release, driver: as the options of `up`. None selects their default.
+        memory: MiB per node.
+        consul: whether the cluster has Consul.
+        variables: variables of the shipped roles. The cluster keeps them for later commands.
+
+    Raises:
+        UsageError: a cluster has this name already, or the request is impossible.
+        MachineError: a machine could not be created, or a playbook failed on it.
+    """
+    request = ClusterRequest(
+        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, has_consul=consul
+    )
+    project = _project(variables)
+    return _create(_reserve(name), request, driver, project)
+
+
+@contextmanager
+def throwaway_cluster(
+    *,
+    nodes: int = 3,
+    managers: int | None = None,
+    cpus: float | None = None,
+    memory: int | None = None,
+    release: str | None = None,
+    consul: bool = True,
+    driver: str | None = None,
+    variables: Mapping[str, Any] | None = None,
+) -> Iterator[Cluster]:
+    """Create a cluster with a random name, and remove it at the end of the ``with`` block.
+
+    It is also removed after an error or Ctrl-C, even during its creation. The parameters and
+    errors are those of ``create_cluster``.
+    """
+    request = ClusterRequest(
+        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, has_consul=consul
+    )
+    project = _project(variables)
+    store = _reserve(f"throwaway-{secrets.token_hex(4)}")
+    try:
+        yield _create(store, request, driver, project)
+    finally:
+        if store.directory.exists():
+            remove_cluster(store)
+
+
+def _project(variables: Mapping[str, Any] | None) -> ProjectFile:
+    return ProjectFile(variables=json.loads(as_json(variables)))
+
+
+def _reserve(name: str) -> ClusterStore:
+    """Create the folder of a new cluster. If two programs try that at once, one is refused."""
+    store = ClusterStore(workspace(name), name)
+    if not store.directory.exists():
+        _refuse_machines(store)
+    for folder in (store.root, store.directory.parent):
+        folder.mkdir(parents=True, exist_ok=True, mode=0o755)
+    try:
+        store.directory.mkdir(mode=0o700)
+    except FileExistsError:
+        raise UsageError(
+            f"cluster '{name}' cannot be created, because it already exists in {store.root}",
+            hint=f"choose another name, or call open_cluster({name!r}) to use it",
+        ) from None
+    return store
+
+
+def _refuse_machines(store: ClusterStore) -> None:
+    """Refuse the name of a cluster whose containers have outlived their state."""
+    driver = get_driver("docker", {})
+    spec = ClusterSpec(
+        name=store.name, directory=store.directory, public_key="", private_key=store.private_key
+    )
+    if not driver.check() and (machines := driver.machines(spec)):
+        raise UsageError(
+            f"cluster '{store.name}' cannot be created, because these machines belong to a cluster "
+            f"of that name: {', '.join(machine.name for machine in machines)}",
+            hint="choose another name",
+        )
+
+
+def _create(
+    store: ClusterStore, request: ClusterRequest, driver: str | None, project: ProjectFile
+) -> Cluster:
+    try:
+        up(store.root, store.name, request, driver=driver, project=project)
+    except BaseException:
+        with suppress(UsageError), store.lock():
+            if not store.state_file.exists():  # Nothing was created, so the name is free again.
+                store.remove()
+        raise
+    return Cluster(store)
