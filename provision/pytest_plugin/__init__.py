@@ -1,0 +1,50 @@
+"""The pytest plugin, which gives tests the fixtures ``host`` and ``cluster``.
+
+Every pytest run in an environment with provision loads this file, so it only declares options.
+``session`` has the fixtures, and is imported if one of the options is given.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    group = parser.getgroup("provision", "tests on a cluster of provision")
+    group.addoption(
+        "--provision-cluster",
+        metavar="NAME",
+        help="Provide the fixtures `host` and `cluster` for this existing cluster.",
+    )
+    group.addoption(
+        "--provision-throwaway",
+        action="store_true",
+        help="Provide them for a new, bootstrapped cluster, and remove it at the end.",
+    )
+    group.addoption(
+        "--provision-nodes",
+        type=int,
+        metavar="N",
+        help="Number of nodes of the throwaway cluster. Default: 3.",
+    )
+    # pytest takes over the imports of every package that has a plugin, to rewrite its assertions.
+    # That would bypass provision.old_imports in `provision verify FILE`. It has no public opt-out.
+    getattr(pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("provision")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    name, is_throwaway = config.option.provision_cluster, config.option.provision_throwaway
+    if name is not None and is_throwaway:
+        raise pytest.UsageError(
+            "--provision-cluster and --provision-throwaway both select the cluster; omit one"
+        )
+    if config.option.provision_nodes is not None and not is_throwaway:
+        raise pytest.UsageError(
+            "--provision-nodes applies only to a new cluster; omit it, or use --provision-throwaway"
+        )
+    # `provision verify` has its own cluster, whatever PYTEST_ADDOPTS says.
+    is_verify = config.pluginmanager.has_plugin("provision.verify.plugin")
+    if (name is not None or is_throwaway) and not is_verify:
+        from provision.pytest_plugin.session import ClusterSession
+
+        config.pluginmanager.register(ClusterSession(), "provision-session")

@@ -1,0 +1,132 @@
+"""Give a pytest session its cluster, with the same fixtures as in `provision verify`."""
+
+from __future__ import annotations
+
+import signal
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from functools import partial
+from types import FrameType
+from typing import Any
+
+import pytest
+
+from provision.access.agent_nodes import UnreachableNodes
+from provision.api import Cluster, open_cluster, throwaway_cluster
+from provision.cluster.cluster import Cluster as StoredCluster
+from provision.cluster.request import DEFAULT_NODES
+from provision.cluster.survey.variables import declared_variables
+from provision.errors import ProvisionError
+from provision.transport.pool import SessionPool
+from provision.verify import plugin as fixtures
+from provision.verify.deprecated import Plan
+from provision.verify.run import SETTLE_TIMEOUT
+
+_WORKER_KEY = "provision_cluster"
+_TERMINATION = (signal.SIGTERM, signal.SIGHUP)
+
+
+class ClusterSession:
+    """A pytest plugin that opens or creates the cluster before tests are collected."""
+
+    _cluster: Cluster
+
+    @pytest.fixture(scope="session")
+    def provision_cluster(self) -> Cluster:
+        """Return the cluster of provision.api, which runs playbooks and connects Fabric."""
+        return self._cluster
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        config, stack = session.config, ExitStack()
+        config.add_cleanup(stack.close)
+        try:
+            self._cluster = _select_cluster(config, stack)
+            plugin = _verify_plugin(self._cluster, stack)
+        except ProvisionError as error:
+            raise pytest.UsageError(error.render()) from None
+        # Fixtures of later plugins have priority, so this `host` replaces testinfra's.
+        config.pluginmanager.register(fixtures)
+        config.pluginmanager.register(_Hosts(plugin))
+
+    def pytest_report_header(self) -> str:
+        return f"provision: cluster {self._cluster.name}"
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node: Any) -> None:
+        """Let the workers of pytest-xdist share the cluster."""
+        node.workerinput[_WORKER_KEY] = self._cluster.name
+
+
+class _Hosts:
+    """The hooks of `provision verify` that fixtures need. Its others would change reports."""
+
+    def __init__(self, plugin: fixtures.VerifyPlugin) -> None:
+        self._plugin = plugin
+
+    def pytest_configure(self, config: pytest.Config) -> None:
+        self._plugin.pytest_configure(config)
+
+    def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
+        self._plugin.pytest_generate_tests(metafunc)
+
+
+def _select_cluster(config: pytest.Config, stack: ExitStack) -> Cluster:
+    name = getattr(config, "workerinput", {}).get(_WORKER_KEY, config.option.provision_cluster)
+    if name is not None:
+        return open_cluster(name)
+    nodes = config.option.provision_nodes
+    stack.enter_context(_handling(signal.default_int_handler, *_TERMINATION))
+    _say(config, "creating a throwaway cluster")
+    removal = ExitStack()
+    stack.callback(_remove, removal)
+    cluster = removal.enter_context(
+        throwaway_cluster(nodes=DEFAULT_NODES if nodes is None else nodes)
+    )
+    cluster.bootstrap()
+    return cluster
+
+
+def _remove(removal: ExitStack) -> None:
+    """Remove the throwaway cluster, even if the user presses Ctrl-C again."""
+    with _handling(lambda number, frame: None, signal.SIGINT, *_TERMINATION):
+        try:
+            removal.close()
+        except ProvisionError as error:
+            sys.stderr.write(f"provision: `provision ls` lists what is left: {error.render()}\n")
+            raise SystemExit(pytest.ExitCode.INTERNAL_ERROR) from None
+
+
+@contextmanager
+def _handling(handler: Callable[[int, FrameType | None], object], *numbers: int) -> Iterator[None]:
+    """Handle signals in a block, except those that are ignored, as SIGHUP is under nohup."""
+    with ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            for number in numbers:
+                if signal.getsignal(number) not in (signal.SIG_IGN, None):
+                    stack.callback(signal.signal, number, signal.signal(number, handler))
+        yield
+
+
+def _say(config: pytest.Config, text: str) -> None:
+    terminal = config.pluginmanager.get_plugin("terminalreporter")
+    if terminal is not None:
+        terminal.write_line(f"provision: {text}")
+
+
+def _verify_plugin(opened: Cluster, stack: ExitStack) -> fixtures.VerifyPlugin:
+    """Return the plugin of `provision verify`, which runs each test with ``host`` once per node."""
+    cluster = StoredCluster.open(opened.workspace, opened.name)
+    cluster.require_machines()
+    view = cluster.view(
+        stack.enter_context(SessionPool()),
+        unreachable=UnreachableNodes(),
+        more_sessions=lambda: stack.enter_context(SessionPool()),
+    )
+    view = replace(view, variables=partial(declared_variables, cluster))
+    plan = Plan(cluster.name, view.nodes, cluster.store.ssh_config, view.consul)
+    return fixtures.VerifyPlugin(
+        view, SETTLE_TIMEOUT, list, lambda sizes: None, lambda result: None, plan=plan
+    )
