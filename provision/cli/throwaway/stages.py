@@ -257,7 +257,7 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     _announce(f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}")
     options = [f"--junit={trial.reports / 'verify.xml'}"]
     if trial.plain:
-        options += ["-k", " or ".join(path.resolve().name for path in trial.tests)]
+        options.append("--no-builtin")
     code = _invoke(trial.common, verify.command, [*options, "--", *map(str, trial.tests)])
     failed = [check for check in record.checks if check.outcome == "failed"]
     if not failed:
