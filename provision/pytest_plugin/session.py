@@ -128,5 +128,11 @@ def _verify_plugin(opened: Cluster, stack: ExitStack) -> fixtures.VerifyPlugin:
     view = replace(view, variables=partial(declared_variables, cluster))
     plan = Plan(cluster.name, view.nodes, cluster.store.ssh_config, view.consul)
     return fixtures.VerifyPlugin(
-        view, SETTLE_TIMEOUT, list, lambda sizes: None, lambda result: None, plan=plan
+        view,
+        SETTLE_TIMEOUT,
+        list,
+        lambda sizes: None,
+        lambda result: None,
+        plan=plan,
+        inventory=cluster.inventory,
     )
