@@ -120,7 +120,9 @@ class Cluster:
             CommandFailed: a check failed, or none was selected.
         """
         options = ("-k", keyword) if keyword else ()
-        run_command(self._open().store, "verify", *options, "--", *map(os.fspath, paths))
+        run_command(
+            self._open().store, "verify", *options, "--", *(os.fspath(path) for path in paths)
+        )
 
     def connection(self, node: str | int) -> Connection:
         """Return Fabric's connection to a node, given its name or number.

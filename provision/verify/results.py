@@ -81,7 +81,7 @@ def result_of_test(
     result = CheckResult(
         area=area_of(item),
         name=name,
-        node=host.backend.get_hostname() if hasattr(host, "backend") else "",
+        node=host.backend.get_hostname() if host is not None and hasattr(host, "backend") else "",
         outcome=report.outcome,
         message="",
         seconds=round(report.duration, 3),

@@ -92,9 +92,9 @@ def verify(
     if plugin.interrupted:
         raise KeyboardInterrupt
     if plugin.not_found and not plugin.results:
-        file, separator, test = plugin.not_found[0].partition("::")
+        test_file, separator, test = plugin.not_found[0].partition("::")
         raise UsageError(
-            f"{shown_path(file)} has no test" + (f" '{test}'" if separator else "s"),
+            f"{shown_path(test_file)} has no test" + (f" '{test}'" if separator else "s"),
             hint="name a Python file, a folder, FILE::FUNCTION or FILE::CLASS::METHOD",
         )
     if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword:
