@@ -18,7 +18,7 @@ from provision.errors import Unreachable, UsageError
 from provision.machines import ssh_files
 from provision.machines.store import ClusterStore
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.long]
 
 PYTEST = [sys.executable, "-m", "pytest", "-p", "provision.pytest_plugin", "-v"]
 
