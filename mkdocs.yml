@@ -27,6 +27,7 @@ nav:
       - Drills: drills.md
       - Stacks: stacks.md
       - Playbooks: playbooks.md
+      - Test a role or playbook: testing.md
       - Continuous integration: ci.md
       - Troubleshooting: troubleshooting.md
       - Upgrade and uninstall provision: upgrading.md
