@@ -163,7 +163,9 @@ class Cluster:
         settings = Settings(named=self._name)
         settings.workspace = self._root
         settings.refuse_loss()
-        remove_cluster(store)
+        down(store.root, store.name, progress=lambda machine, line: None)
+        if selected_cluster() == store.name:
+            select_cluster(None)
 
     def _open(self) -> StoredCluster:
         cluster = StoredCluster.open(self._root, self._name)
@@ -177,13 +179,6 @@ class Cluster:
                 "has changed",
                 hint=f"call open_cluster({self._name!r}) if you mean the new cluster",
             )
-
-
-def remove_cluster(store: ClusterStore) -> None:
-    """Remove a cluster, unless another workspace owns its nodes."""
-    down(store.root, store.name, progress=lambda machine, line: None)
-    if selected_cluster() == store.name:
-        select_cluster(None)
 
 
 def as_json(variables: Mapping[str, Any] | None) -> str:

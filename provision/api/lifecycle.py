@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import json
-import secrets
+import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
-from provision.api.cluster import Cluster, as_json, remove_cluster
+from provision.api.cluster import Cluster, as_json
 from provision.cluster.cluster import Cluster as StoredCluster
-from provision.cluster.project_file import ProjectFile
+from provision.cluster.project_file import ProjectFile, read_project_file
 from provision.cluster.request import ClusterRequest
+from provision.cluster.throwaway import declare, throwaway
 from provision.cluster.up import up
 from provision.cluster.workspace import workspace
 from provision.errors import UsageError
@@ -65,30 +68,39 @@ def create_cluster(
 @contextmanager
 def throwaway_cluster(
     *,
-    nodes: int = 3,
+    nodes: int | None = None,
     managers: int | None = None,
     cpus: float | None = None,
     memory: int | None = None,
     release: str | None = None,
-    consul: bool = True,
+    consul: bool | None = None,
     driver: str | None = None,
     variables: Mapping[str, Any] | None = None,
+    project: str | os.PathLike[str] | None = None,
 ) -> Iterator[Cluster]:
     """Create a cluster with a random name, and remove it at the end of the ``with`` block.
 
-    It is also removed after an error or Ctrl-C, even during its creation. The parameters and
-    errors are those of ``create_cluster``.
+    It is also removed after an error, Ctrl-C or SIGTERM, even during its creation. The other
+    parameters, their defaults, and the errors are those of ``create_cluster``.
+
+    Parameters:
+        project: a folder whose provision.yaml replaces the defaults, as in `provision test`.
     """
-    request = ClusterRequest(
-        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, has_consul=consul
-    )
-    project = _project(variables)
-    store = _reserve(f"throwaway-{secrets.token_hex(4)}")
-    try:
-        yield _create(store, request, driver, project)
-    finally:
-        if store.directory.exists():
-            remove_cluster(store)
+    options = {"nodes": nodes, "managers": managers, "cpus": cpus, "memory": memory}
+    given = {**options, "release": release, "has_consul": consul}
+    file = ProjectFile()
+    if project is not None:
+        if not Path(project).is_dir():
+            raise UsageError(
+                f"the project {os.fspath(project)} is not a folder",
+                hint="name the folder that contains provision.yaml",
+            )
+        file = replace(read_project_file(Path(project)), folder=Path(project).resolve())
+    file, _ = declare(file, given)
+    file = replace(file, variables={**file.variables, **_project(variables).variables})
+    values: dict[str, Any] = {**file.shape, **{k: v for k, v in given.items() if v is not None}}
+    with throwaway(workspace()) as cluster:
+        yield _create(cluster.store, ClusterRequest(**values), driver or file.driver, file)
 
 
 def _project(variables: Mapping[str, Any] | None) -> ProjectFile:
@@ -130,7 +142,8 @@ def _create(
     store: ClusterStore, request: ClusterRequest, driver: str | None, project: ProjectFile
 ) -> Cluster:
     try:
-        up(store.root, store.name, request, driver=driver, project=project)
+        options = project.driver_options
+        up(store.root, store.name, request, driver=driver, driver_options=options, project=project)
     except BaseException:
         with suppress(UsageError), store.lock():
             if not store.state_file.exists():  # Nothing was created, so the name is free again.

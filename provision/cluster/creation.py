@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from queue import SimpleQueue
-from threading import Lock
 
 from provision import grouping
 from provision.cluster.cluster import Cluster
@@ -14,6 +14,8 @@ from provision.located import dump_data
 from provision.machines.driver import Endpoint, MachineSpec, Progress
 from provision.machines.proxies import download_proxies, is_on_loopback
 from provision.threads import ThreadPool
+
+_THREAD_NAME = "provision-machine"
 
 
 def prepare(cluster: Cluster, specs: Sequence[MachineSpec], progress: Progress) -> None:
@@ -51,7 +53,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
     """
     running_names = {m.name for m in cluster.driver.machines(cluster.spec) if m.state == "running"}
     specs_by_name = {spec.name: spec for spec in specs}
-    save_lock = Lock()
+    save_lock = threading.Lock()
     unsaved: SimpleQueue[tuple[str, Endpoint]] = SimpleQueue()
 
     def create(name: str) -> None:
@@ -116,13 +118,20 @@ def on_each_machine(names: Sequence[str], act: Callable[[str], None]) -> dict[st
             failures[name] = error
 
     try:
-        with ThreadPool(max(1, min(len(names), 8))) as pool:
+        with ThreadPool(max(1, min(len(names), 8)), _THREAD_NAME) as pool:
             list(pool.map(attempt, names))
     except KeyboardInterrupt:
         unfinished = grouping.names(name for name in names if name not in finished)
         completed = grouping.names(finished) or "no machine"
         raise KeyboardInterrupt(f"finished: {completed}; not finished: {unfinished}") from None
     return {name: failures[name] for name in names if name in failures}
+
+
+def wait_for_interrupted_machines() -> None:
+    """Wait for the threads that Ctrl-C has left behind, which may still create machines."""
+    for thread in threading.enumerate():
+        if thread.name.startswith(_THREAD_NAME):
+            thread.join()
 
 
 def raise_failures(failures: Mapping[str, ProvisionError], problem: str) -> None:

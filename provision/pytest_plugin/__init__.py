@@ -25,7 +25,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         "--provision-nodes",
         type=int,
         metavar="N",
-        help="Number of nodes of the throwaway cluster. Default: 3.",
+        help="Number of nodes of the throwaway cluster. Default: as in provision.yaml, or 3.",
     )
     # pytest takes over the imports of every package that has a plugin, to rewrite its assertions.
     # That would bypass provision.old_imports in `provision verify FILE`. It has no public opt-out.

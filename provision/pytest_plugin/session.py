@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import signal
 import sys
-import threading
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from types import FrameType
 from typing import Any
 
 import pytest
@@ -17,7 +13,6 @@ import pytest
 from provision.access.agent_nodes import UnreachableNodes
 from provision.api import Cluster, open_cluster, throwaway_cluster
 from provision.cluster.cluster import Cluster as StoredCluster
-from provision.cluster.request import DEFAULT_NODES
 from provision.cluster.survey.variables import declared_variables
 from provision.errors import ProvisionError
 from provision.transport.pool import SessionPool
@@ -26,7 +21,6 @@ from provision.verify.deprecated import Plan
 from provision.verify.run import SETTLE_TIMEOUT
 
 _WORKER_KEY = "provision_cluster"
-_TERMINATION = (signal.SIGTERM, signal.SIGHUP)
 
 
 class ClusterSession:
@@ -77,37 +71,22 @@ def _select_cluster(config: pytest.Config, stack: ExitStack) -> Cluster:
     name = getattr(config, "workerinput", {}).get(_WORKER_KEY, config.option.provision_cluster)
     if name is not None:
         return open_cluster(name)
-    nodes = config.option.provision_nodes
-    stack.enter_context(_handling(signal.default_int_handler, *_TERMINATION))
     _say(config, "creating a throwaway cluster")
     removal = ExitStack()
     stack.callback(_remove, removal)
     cluster = removal.enter_context(
-        throwaway_cluster(nodes=DEFAULT_NODES if nodes is None else nodes)
+        throwaway_cluster(nodes=config.option.provision_nodes, project=config.invocation_params.dir)
     )
     cluster.bootstrap()
     return cluster
 
 
 def _remove(removal: ExitStack) -> None:
-    """Remove the throwaway cluster, even if the user presses Ctrl-C again."""
-    with _handling(lambda number, frame: None, signal.SIGINT, *_TERMINATION):
-        try:
-            removal.close()
-        except ProvisionError as error:
-            sys.stderr.write(f"provision: `provision ls` lists what is left: {error.render()}\n")
-            raise SystemExit(pytest.ExitCode.INTERNAL_ERROR) from None
-
-
-@contextmanager
-def _handling(handler: Callable[[int, FrameType | None], object], *numbers: int) -> Iterator[None]:
-    """Handle signals in a block, except those that are ignored, as SIGHUP is under nohup."""
-    with ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            for number in numbers:
-                if signal.getsignal(number) not in (signal.SIG_IGN, None):
-                    stack.callback(signal.signal, number, signal.signal(number, handler))
-        yield
+    try:
+        removal.close()
+    except ProvisionError as error:
+        sys.stderr.write(f"provision: {error.render()}\n")
+        raise SystemExit(pytest.ExitCode.INTERNAL_ERROR) from None
 
 
 def _say(config: pytest.Config, text: str) -> None:

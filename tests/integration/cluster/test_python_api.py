@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,11 +17,12 @@ import pytest
 from provision import api
 from provision.errors import Unreachable, UsageError
 from provision.machines import ssh_files
+from provision.machines.docker.driver import DockerDriver
 from provision.machines.store import ClusterStore
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.long]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario]
 
-PYTEST = [sys.executable, "-m", "pytest", "-p", "provision.pytest_plugin", "-v"]
+PYTEST = [sys.executable, "-m", "pytest", "-v"]
 
 PLAYBOOK = """
 - hosts: all
@@ -44,7 +46,7 @@ def created(tmp_path_factory: pytest.TempPathFactory) -> Iterator[api.Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(tmp_path_factory.mktemp("project"))
         patch.setenv("PROVISION_DIR", str(tmp_path_factory.mktemp("state")))
-        cluster = api.create_cluster(f"api-{os.getpid()}", nodes=1, consul=False, driver="docker")
+        cluster = api.create_cluster(f"api-{os.getpid()}", nodes=1, driver="docker")
         try:
             yield cluster
         finally:
@@ -98,6 +100,7 @@ def test_play_reports_changes_and_failures(created: api.Cluster) -> None:
         created.play("site.yml", limit="")
 
 
+@pytest.mark.long
 def test_a_file_passes_under_verify_and_under_pytest(created: api.Cluster) -> None:
     Path("test_own.py").write_text(TESTS)
     with pytest.raises(api.CommandFailed, match="checks failed"):
@@ -132,7 +135,7 @@ def test_create_never_takes_over_a_cluster(
         (tmp_path / "lost").rename(directory)
     monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "other"))
     with pytest.raises(UsageError):
-        api.create_cluster(created.name, nodes=1, consul=False, driver="docker")
+        api.create_cluster(created.name, nodes=1, driver="docker")
     assert containers(created.name) == before
 
 
@@ -163,6 +166,26 @@ def test_remove_deletes_the_machines_and_the_state(created: api.Cluster) -> None
     assert containers(created.name) == []
     with pytest.raises(UsageError, match="there is no cluster"):
         api.open_cluster(created.name)
+
+
+def test_ctrl_c_during_the_creation_leaves_no_machine(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path))
+    create, names = DockerDriver.create, []
+
+    def interrupt_and_create(driver, cluster, *arguments):
+        names.append(cluster.name)
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        try:
+            return create(driver, cluster, *arguments)
+        finally:
+            names.append("created")
+
+    monkeypatch.setattr(DockerDriver, "create", interrupt_and_create)
+    with pytest.raises(KeyboardInterrupt), api.throwaway_cluster(nodes=1, driver="docker"):
+        pass
+    assert names[1:] == ["created"]
+    assert containers(names[0]) == []
+    assert ClusterStore.names(tmp_path) == []
 
 
 @pytest.mark.long
