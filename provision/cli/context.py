@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from provision.cluster.machine_lookup import ClusterMachine
     from provision.cluster.project_file import ProjectFile
     from provision.report.record import CommandRecord
+    from provision.runner.events import Subscriber
 
 DEFAULT_CLUSTER = "swarm"
 
@@ -50,6 +51,7 @@ class Settings:
         record: a record of the command for --html, or None without this option.
         ansible_errors: show the error that ends the command as ansible-playbook does.
         passwords: the passwords of servers and vaults.
+        subscribers: also get the events of `provision play`, if another command runs it.
     """
 
     named: str | None = None
@@ -58,6 +60,7 @@ class Settings:
     record: CommandRecord | None = None
     ansible_errors: bool = False
     passwords: CommandPasswords = field(default_factory=CommandPasswords)
+    subscribers: Sequence[Subscriber] = ()
     _warnings: set[str] = field(default_factory=set, init=False)
 
     @property

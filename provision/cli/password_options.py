@@ -71,8 +71,7 @@ def password_options(take: Callable[[click.Context, str, Any], None]) -> Callabl
         @wraps(function)
         def command(*args: Any, **options: Any) -> Any:
             if ctx := click.get_current_context(silent=True):
-                for option, value in ctx.meta.pop(__name__, {}).items():
-                    take(ctx, option, value)
+                take_passwords(ctx, take)
             return function(*args, **options)
 
         for name, (spellings, metavar, text) in reversed(_OPTIONS.items()):
@@ -90,6 +89,12 @@ def password_options(take: Callable[[click.Context, str, Any], None]) -> Callabl
         return cast(F, command)
 
     return add
+
+
+def take_passwords(ctx: click.Context, take: Callable[[click.Context, str, Any], None]) -> None:
+    """Pass on the options that have been parsed since the last call."""
+    for option, value in ctx.meta.pop(__name__, {}).items():
+        take(ctx, option, value)
 
 
 def without_duplicates(function: F) -> F:

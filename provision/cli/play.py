@@ -231,6 +231,7 @@ def command(
 
         arguments = _ansible_arguments(playbooks, sources, extra_vars, values)
         subscribers = [stack.enter_context(configured_console(common, configured, arguments))]
+        subscribers += common.subscribers
         if problems is not None:
             subscribers.append(problems)
         for reporter, file in _reporters(junit, json_lines):

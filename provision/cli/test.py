@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-import tempfile
-from contextlib import suppress
-from functools import partial
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 import click
 
 from provision.cli.context import Settings, common_options, settings
-from provision.cli.variables import cluster_extra_vars, extra_vars_option
-from provision.errors import EXIT_ABORTED, ProvisionError
+from provision.cli.output import steps
+from provision.cli.variables import extra_vars_option
+from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
 
-if TYPE_CHECKING:
-    from provision.machines.store import ClusterStore
 
-
-@click.command("test")
-@click.argument("subject", metavar="PLAYBOOK|ROLE_FOLDER", type=click.Path(path_type=Path))
+@click.command("test", context_settings={"ignore_unknown_options": True})
+@click.argument(
+    "arguments", nargs=-1, type=click.UNPROCESSED, metavar="[PLAYBOOK|ROLE] [PLAY_OPTIONS]"
+)
 @click.option(
     "--nodes",
     type=click.IntRange(1),
@@ -36,8 +36,23 @@ if TYPE_CHECKING:
     help="Debian release of the nodes. Repeat it to get one node per release.",
 )
 @click.option(
+    "--up",
+    "up_words",
+    default="",
+    metavar="OPTIONS",
+    help="More options of `provision up`, separated by spaces, such as '--memory 4G'.",
+)
+@click.option(
     "--group", "groups", multiple=True, metavar="NAME", help="Add all nodes to a group. Repeatable."
 )
+@click.option(
+    "--runner",
+    type=click.Choice(["provision", "ansible-playbook"]),
+    default="provision",
+    show_default=True,
+    help="Program that runs the playbook.",
+)
+@click.option("--no-idempotence", is_flag=True, help="Run the playbook only once.")
 @click.option(
     "--tests",
     multiple=True,
@@ -45,7 +60,13 @@ if TYPE_CHECKING:
     metavar="PATH",
     help="File or folder with tests. Repeatable. [default: tests/ of the role or the project]",
 )
+@click.option("--no-tests", is_flag=True, help="Do not run the tests in tests/.")
 @click.option("--keep-on-failure", is_flag=True, help="Keep the cluster if the test fails.")
+@click.option(
+    "--on",
+    metavar="NAME",
+    help="Use this cluster instead of a throwaway one: create or update it, and keep it.",
+)
 @click.option(
     "--reports",
     type=click.Path(path_type=Path),
@@ -60,93 +81,115 @@ if TYPE_CHECKING:
 def command(
     ctx: click.Context,
     /,
-    subject: Path,
+    arguments: tuple[str, ...],
     nodes: int | None,
     plain: bool,
     releases: tuple[str, ...],
+    up_words: str,
     groups: tuple[str, ...],
+    runner: str,
+    no_idempotence: bool,
     tests: tuple[Path, ...],
+    no_tests: bool,
     keep_on_failure: bool,
+    on: str | None,
     reports: Path,
     extra_vars: tuple[str, ...],
-) -> int:
+) -> None:
     """Test a playbook or role on a throwaway cluster.
 
     This creates a cluster with the settings of provision.yaml, runs the playbook twice, runs the
     tests in tests/, and removes the cluster, also after Ctrl-C. The cluster has a new name, so
     --cluster has no effect, and existing clusters and servers are not used.
 
+    ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
+
     The exit code is 2 if a task or a test fails, 3 if the only fault is that the second run changes
     something, and 4 if the playbook is not valid.
     """
-    from provision.cli.throwaway import inputs, process, stages
-    from provision.cluster.workspace import workspace
-    from provision.report.files import prepare
+    from provision.cli.testing import inputs, runners, stages
 
     given = settings(ctx)
-    inputs.require_subject(subject)
+    if on == "":  # An unset variable must not select the default cluster.
+        raise UsageError("--on is empty", hint="name a cluster, or omit --on for a throwaway one")
     inputs.require_groups(groups)
-    inputs.refuse_addresses(cluster_extra_vars(extra_vars))
-    test_paths = inputs.find_tests(subject, tests)
-    root = workspace()
-    name = inputs.unused_name(root)
-    common = Settings(name, given.verbosity, given.color, passwords=given.passwords)
-    common.workspace = root
-    common.file, notes = inputs.declare(given.file, name, nodes, releases)
-    for report in stages.REPORTS:
-        prepare(reports / report)
-    for report in stages.REPORTS:  # A stage that does not run must not seem to have passed.
-        (reports / report).unlink(missing_ok=True)
-    if given.named:
-        notes.append(f"the test does not use cluster {given.named}")
-    if not test_paths:
-        notes.append("there are no tests in tests/; add a file such as tests/test_web.py")
-    for note in notes:
-        click.echo(clean(f"note: {note}"), err=True)
+    if arguments:
+        arguments = (*arguments, *(f"--extra-vars={text}" for text in extra_vars))
+    playing = inputs.play_options(given, arguments)
+    creating = inputs.up_options(given, up_words.split(), nodes, releases)
+    creating["no_install"] |= plain
+    creating["extra_vars"] = (*creating["extra_vars"], *extra_vars)
+    playbooks = playing.get("playbooks", ())
+    subject = playbooks[0] if playbooks else None
+    test_paths = inputs.find_tests(subject, tests) if tests or not no_tests else []
+    if creating["no_install"] and not (playbooks or test_paths):
+        raise UsageError(
+            "there is nothing to test on plain nodes",
+            hint="name a playbook or a role, as in `provision test site.yml --plain`",
+        )
 
-    with (
-        process.deferred_signals() as interruption,
-        tempfile.TemporaryDirectory(prefix="provision-test-") as scratch,
-    ):
+    notes = [] if playbooks else ["no playbook or role is named, so none runs"]
+    if not (test_paths or no_tests):
+        notes.append("there are no tests in tests/; add a file such as tests/test_web.py")
+    selection: AbstractContextManager[Settings]
+    if on is None:
+        inputs.refuse_other_machines(given, playing, creating)
+        selection = _throwaway_cluster(given, creating, notes, keep_on_failure=keep_on_failure)
+    else:
+        selection = nullcontext(replace(given, named=on))
+
+    with selection as common:
+        given.named = common.named  # The commands in hints must not lead to another cluster.
         trial = stages.Trial(
             common=common,
-            subject=subject,
-            tests=test_paths,
-            extra_vars=extra_vars,
+            runner=runners.named(runner, common, reports / stages.CODE_QUALITY),
+            title=" ".join(map(str, playbooks)),
+            arguments=arguments,
+            has_inventory=bool(playing.get("sources")),
+            up_options=creating,
             groups=groups,
-            releases=releases,
-            plain=plain,
+            tests=test_paths,
+            runs_twice=not (no_idempotence or playing.get("check")),
+            needs_nodes=on is None,
             reports=reports,
-            scratch=Path(scratch),
         )
-        ending = process.run_in_child(partial(stages.run, trial), interruption)
-        errors = [ending.error] if ending.error else []
-        if keep_on_failure and ending.error and trial.store.state_file.exists():
-            click.echo(f"\nkept cluster {name}; `provision --cluster {name} ssh 1` opens a shell")
-            click.echo(f"remove it later with `provision --cluster {name} down`")
-        elif trial.store.directory.exists():
-            errors += _remove(trial.store)
-    if errors:
-        error = ProvisionError("\n".join(errors))
-        error.exit_code = ending.exit_code or 1
-        raise error
-    if ending.exit_code == EXIT_ABORTED:
-        raise click.Abort
-    click.secho(clean(f"{subject} passed; the reports are in {reports}"), fg="green", bold=True)
-    return 0
+        for note in notes:
+            click.echo(clean(f"note: {note}"), err=True)
+        stages.run(trial)
+    passed = f"{trial.title or 'the test'} passed; the reports are in {reports}"
+    click.secho(clean(passed), fg="green", bold=True)
 
 
-def _remove(store: ClusterStore) -> list[str]:
-    """Remove the throwaway cluster, and return the errors."""
-    from provision.cluster.down import down
+@contextmanager
+def _throwaway_cluster(
+    given: Settings, up_options: Mapping[str, Any], notes: list[str], *, keep_on_failure: bool
+) -> Iterator[Settings]:
+    """Select and declare a new cluster for the block. Add the settings it omits to ``notes``."""
+    from provision.cluster.throwaway import declare, throwaway
+    from provision.cluster.workspace import workspace
 
+    project, omissions = declare(given.file, up_options)
+    notes += omissions
+    if given.named:
+        notes.append(f"the test does not use cluster {given.named}")
+    with throwaway(workspace(), _announce_removal) as cluster:
+        common = replace(given, named=cluster.store.name)
+        common.workspace, common.file = cluster.store.root, replace(project, name=common.named)
+        try:
+            yield common
+        except ProvisionError:
+            cluster.is_kept = keep_on_failure and cluster.store.state_file.exists()
+            if cluster.is_kept:
+                _show_kept(common.cluster)
+            raise
+
+
+def _announce_removal(name: str) -> None:
     with suppress(OSError):  # The terminal is gone after SIGHUP.
-        click.echo(f"\nremoving cluster {store.name}")
-    try:
-        down(store.root, store.name, accept=None, progress=lambda machine, line: None)
-    except ProvisionError as error:
-        return [
-            f"cannot remove the throwaway cluster: {error.message}",
-            f"hint: run `provision --cluster {store.name} down` to try again",
-        ]
-    return []
+        click.echo(f"\nremoving cluster {name}")
+
+
+def _show_kept(name: str) -> None:
+    click.echo(f"\nkept cluster {name}; add `--on {name}` to test on it again")
+    steps([("provision ssh 1", "open a shell"), ("provision down", "remove the test's cluster")])
+    click.echo()

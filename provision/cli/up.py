@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -23,15 +24,7 @@ if TYPE_CHECKING:
 @html_option
 @common_options
 @click.pass_context
-def command(
-    ctx: click.Context,
-    /,
-    yes: bool,
-    delete_volumes: bool,
-    timeout: float,
-    baked: bool = True,
-    **options: Any,
-) -> None:
+def command(ctx: click.Context, /, **options: Any) -> None:
     """Create machines and install Docker and Consul on them.
 
     Run this command again to continue after an interruption, or with another number of --nodes to
@@ -42,10 +35,17 @@ def command(
     A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
     variables of an inventory apply to this and all later commands.
     """
+    _show(bring_up(ctx, options), installed=not options["no_install"])
+
+
+def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
+    """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
     from provision.cluster.up import up
 
-    name = settings(ctx).cluster
+    name, options = settings(ctx).cluster, dict(values)
+    yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
+    baked, timeout = options.pop("baked", True), options.pop("timeout")
 
     def approve(plan: Plan) -> None:
         settings(ctx).refuse_loss()
@@ -53,7 +53,7 @@ def command(
 
     with open_output(ctx) as output:
         request, arguments = up_arguments(ctx, options)
-        result = up(
+        return up(
             settings(ctx).workspace,
             name,
             request,
@@ -64,7 +64,6 @@ def command(
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,
         )
-    _show(result, installed=not options["no_install"])
 
 
 def _show(result: Up, *, installed: bool) -> None:

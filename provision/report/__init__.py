@@ -18,6 +18,7 @@ from provision.errors import ProvisionError
 from provision.runner.events import Subscriber
 
 if TYPE_CHECKING:
+    from provision.report.ci_reports import Problems
     from provision.report.record import CommandRecord
 
 
@@ -59,7 +60,7 @@ def html(path: Path, title: str = "provision") -> Iterator[CommandRecord]:
 
 
 @contextmanager
-def problems(code_quality: Path | None) -> Iterator[Subscriber]:
+def problems(code_quality: Path | None) -> Iterator[Problems]:
     """Report the lines of playbooks that failed, including an error that ends the block.
 
     On GitHub Actions, print annotations. ``code_quality`` is the path of GitLab's report.

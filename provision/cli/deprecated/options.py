@@ -16,20 +16,23 @@ def extend(command: click.Command) -> None:
     """Add --servers to `up` or `plan`, and --no-baked to `up`."""
     run = command.callback
     assert run is not None
-
-    def translate(server_list: str | None, no_baked: bool = False, **options: Any) -> Any:
-        if server_list is not None:
-            warn(f"provision {command.name} --servers")
-            options["servers"] += _server_arguments(server_list)
-        if no_baked:
-            warn("provision up --no-baked")
-            options["baked"] = False
-        return run(**options)
-
-    command.callback = translate
+    command.callback = lambda **options: run(**translated(command, **options))
     command.params.append(click.Option(["--servers", "server_list"], hidden=True))
     if command.name == "up":
         command.params.append(click.Option(["--no-baked"], is_flag=True, hidden=True))
+
+
+def translated(
+    command: click.Command, /, server_list: str | None, no_baked: bool = False, **options: Any
+) -> dict[str, Any]:
+    """Return the values of a command's options, with today's in place of the old ones."""
+    if server_list is not None:
+        warn(f"provision {command.name} --servers")
+        options["servers"] += _server_arguments(server_list)
+    if no_baked:
+        warn("provision up --no-baked")
+        options["baked"] = False
+    return options
 
 
 def _server_arguments(text: str) -> tuple[str, ...]:

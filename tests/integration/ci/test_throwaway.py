@@ -13,12 +13,23 @@ from xml.etree import ElementTree as ET
 import docker
 import pytest
 
+from provision.inventory.vault import Vault
+from tests.compat import ansible_venv
+
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(300)]
 
 PROVISION = [sys.executable, "-m", "provision"]
 PLAIN = ("--plain", "--nodes", "1")
 MISTAKE = "- name: Write the page\n  shell: echo {{ text }} >> /etc/page\n"
 FIX = '- name: Write the page\n  copy: {content: "{{ text }}\\n", dest: /etc/page}\n'
+FOR_ANSIBLE = """\
+- hosts: web
+  gather_facts: false
+  roles: [{role: web, become: true}]
+  tasks:
+    - {name: Always, debug: {}, changed_when: true}
+    - {block: [fail: {}], rescue: [debug: {}]}
+"""
 TEST = 'def test_page(host):\n    assert host.file("/etc/page").content_string == "hello\\n"\n'
 
 
@@ -63,7 +74,7 @@ def failures(report: str) -> list[str]:
     return [case.attrib["name"] for case in cases if case.find("failure") is not None]
 
 
-def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed() -> None:
+def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed(monkeypatch) -> None:
     write("web/tasks/main.yml", MISTAKE)
     output = provision("test", "web", *PLAIN, "--keep-on-failure", expect=2)
     kept = cluster_in(output)
@@ -72,11 +83,24 @@ def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed() -> None:
         assert [len(failures(name)) for name in ("play", "idempotence", "verify")] == [0, 1, 1]
         assert "is not idempotent" in Path("reports/test.html").read_text()
 
+        assert f"--on {kept}" in output
+
         write("web/tasks/main.yml", FIX)
         output = provision("--cluster", kept, "test", "web", *PLAIN)
         assert "1 check passed" in output
         assert not leftovers(cluster_in(output.replace(kept, "")))
         assert provision("--cluster", kept, "ssh", "1", "cat /etc/page") == "hello\nhello\n"
+
+        programs = ansible_venv.program("ansible-playbook").parent
+        monkeypatch.setenv("PATH", f"{programs}{os.pathsep}{os.environ['PATH']}")
+        write("password", "swordfish")
+        write("secret.yml", Vault({"default": "swordfish"}).encrypt("text: hello"))
+        write("site.yml", FOR_ANSIBLE)
+        again = ("--on", kept, "--plain", "--runner", "ansible-playbook", "--group", "web")
+        vault = ("-e", "@secret.yml", "--vault-password-file", "password")
+        output = provision("test", "site.yml", *again, *vault, "--tests", "web/tests", expect=3)
+        assert f"Always (site.yml:5) on {kept}-node-1" in output
+        assert [len(failures(name)) for name in ("play", "idempotence", "verify")] == [0, 1, 0]
     finally:
         provision("--cluster", kept, "down", "--yes")
 
@@ -106,6 +130,18 @@ def test_signal_removes_the_cluster(number: int, moment: str) -> None:
         output += process.communicate()[0]
     assert process.returncode == 99, output
     assert not leftovers(cluster_in(output))
+
+
+@pytest.mark.long
+def test_each_release_gets_a_node() -> None:
+    write(
+        "tests/test_release.py",
+        "def test_release(host):\n"
+        "    number = int(host.backend.get_hostname()[-1])\n"
+        "    assert host.system_info.codename == ['bookworm', 'trixie'][number - 1]\n",
+    )
+    output = provision("test", "--plain", "--release", "12", "--release", "trixie")
+    assert "2 checks passed" in output
 
 
 @pytest.mark.long

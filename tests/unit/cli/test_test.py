@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cli.throwaway.inputs import declare, find_tests
+from provision.cli.testing.inputs import find_tests
 from provision.cluster.project_file import read_project_file
+from provision.cluster.throwaway import declare
 
 
 @pytest.mark.parametrize(
@@ -23,6 +24,14 @@ from provision.cluster.project_file import read_project_file
         ("site.yml --tests nowhere", 2, "there are no tests in nowhere"),
         ("site.yml --group a:b", 2, "--group cannot be 'a:b'"),
         ("site.yml -e ansible_host=127.0.0.1", 2, "outside of the throwaway cluster"),
+        ("site.yml -i hosts", 2, "--inventory would run the playbook outside"),
+        ("site.yml -c local", 2, "--connection would run the playbook outside"),
+        ("site.yml --up root@127.0.0.1", 2, "a server in --up would run the playbook outside"),
+        ("site.yml -- --cluster production", 2, "--cluster cannot be among the options"),
+        ("site.yml --on=", 2, "--on is empty"),
+        ("site.yml --node 1", 2, "Did you mean '--nodes'?"),
+        ("site.yml --runner ansible-playbook", 2, "ansible-playbook is not on the PATH"),
+        ("--plain", 2, "there is nothing to test"),
         ("site.yml --reports site.yml", 1, "cannot write the report"),
         ("broken.yml", 4, "broken.yml:1"),
     ],
@@ -54,19 +63,14 @@ def test_declaration_keeps_the_settings_but_nothing_that_exists(tmp_path: Path) 
         "consul: {datacenter: lab}\n"
         "variables: {consul_extra_config: {retry_join_wan: [192.0.2.1], log_json: true}}\n"
     )
-    project, notes = declare(read_project_file(tmp_path), "test-1", 1, ())
-    assert (project.name, project.servers, project.driver) == ("test-1", (), None)
+    project, notes = declare(read_project_file(tmp_path), {"nodes": 1})
+    assert (project.servers, project.driver) == ((), None)
     assert project.shape == {"nodes": 1}
     assert project.variables == {
         "consul_datacenter": "lab",
         "consul_extra_config": {"log_json": True},
     }
     assert [note.split("`")[1] for note in notes] == ["servers", "subnet", "retry_join_wan"]
-
-
-def test_each_release_gets_a_node(tmp_path: Path) -> None:
-    project, _ = declare(read_project_file(tmp_path), "test-1", None, ("12", "trixie"))
-    assert project.shape == {"nodes": 2, "release": "bookworm"}
 
 
 def test_role_uses_only_its_own_python_tests(

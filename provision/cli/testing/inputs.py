@@ -1,0 +1,164 @@
+"""Check the command line of `provision test`, and find its playbook and tests."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any
+
+import click
+
+from provision.cli import play
+from provision.cli.context import Settings
+from provision.cli.deprecated.options import translated
+from provision.cli.password_options import take_passwords
+from provision.cli.variables import parse_extra_vars
+from provision.cli.vault_passwords import vault_from
+from provision.cluster.throwaway import ADDRESS_VARIABLES
+from provision.errors import UsageError
+from provision.machines.releases import release
+
+_COLLECTION_PLAYBOOK = re.compile(r"\w+\.\w+\.(?!ya?ml$)\w+")
+
+
+def play_options(common: Settings, arguments: Sequence[str]) -> dict[str, Any]:
+    """Return the values of the arguments of `provision play`, or none without arguments.
+
+    This reads their vault passwords into ``common``, because a prompt or a pipe answers only once.
+
+    Raises:
+        UsageError: the first argument is no playbook, role or option.
+    """
+    if not arguments:
+        return {}
+    if not arguments[0].startswith("-") and not _COLLECTION_PLAYBOOK.fullmatch(arguments[0]):
+        _require_subject(Path(arguments[0]))
+    options = _parse(play.command, arguments, common)
+    common.passwords.vault = common.passwords.vault or vault_from(
+        options["vault_files"], options["vault_ids"], options["ask_vault_pass"]
+    )
+    return options
+
+
+def up_options(
+    common: Settings, words: Sequence[str], nodes: int | None, releases: Sequence[str]
+) -> dict[str, Any]:
+    """Return the values of the options of `provision up`, with --nodes and --release applied.
+
+    Raises:
+        UsageError: a release is unknown, or there are fewer nodes than releases.
+    """
+    root = click.get_current_context().find_root()
+    assert isinstance(root.command, click.Group)
+    command = root.command.get_command(root, "up")  # This adds the deprecated options.
+    assert command is not None
+    options = translated(command, **_parse(command, words, common))
+    del options["html"]
+    codenames = [release(text) for text in releases]
+    options["nodes"] = nodes or options["nodes"]
+    options["release"] = codenames[0] if codenames else options["release"]
+    if len(codenames) > 1:
+        count = options["nodes"] = options["nodes"] or len(codenames)
+        if count < len(codenames):
+            raise UsageError(
+                f"--nodes {count} is too few for {len(codenames)} releases",
+                hint="omit --nodes to get one node per release",
+            )
+        in_turn = zip(range(1, count + 1), itertools.cycle(codenames), strict=False)
+        options["node_releases"] = [*(f"{n}={r}" for n, r in in_turn), *options["node_releases"]]
+    return options
+
+
+def _parse(command: click.Command, arguments: Sequence[str], common: Settings) -> dict[str, Any]:
+    """Return the values of another command's arguments."""
+    copy = replace(common)
+    ctx = click.get_current_context()
+    try:  # With a parent, the command does not read $PROVISION_CLUSTER.
+        context = command.make_context(command.name, list(arguments), parent=ctx.parent, obj=copy)
+    except click.NoSuchOption as error:
+        shown = (p for p in (*ctx.command.params, *command.params) if not getattr(p, "hidden", 0))
+        known = [name for option in shown for name in option.opts]
+        similar = get_close_matches(error.option_name, known, n=1)
+        raise click.NoSuchOption(error.option_name, possibilities=similar, ctx=ctx) from None
+    take_passwords(context, lambda _, option, value: common.passwords.take(option, value))
+    if copy.named != common.named:
+        raise UsageError(
+            f"--cluster cannot be among the options for `provision {command.name}`",
+            hint="use --on NAME to test on a cluster that is kept",
+        )
+    return dict(context.params)
+
+
+def _require_subject(subject: Path) -> None:
+    hint = "name a playbook, such as site.yml, or a role's folder, such as roles/web"
+    if not subject.exists():
+        raise UsageError(f"there is no playbook or role {subject}", hint=hint)
+    entries = (path for part in ("tasks", "meta") for path in (subject / part).glob("main*"))
+    if subject.is_dir() and not any(entries):
+        raise UsageError(f"{subject} is not a role, because it has no tasks/main.yml", hint=hint)
+
+
+def refuse_other_machines(
+    common: Settings, playing: Mapping[str, Any], creating: Mapping[str, Any]
+) -> None:
+    """Raise UsageError for options that would lead outside of a throwaway cluster."""
+    vault = common.passwords.for_vault(str(Path.cwd()))
+    variables = parse_extra_vars((*creating["extra_vars"], *playing.get("extra_vars", ())), vault)
+    options = {
+        "--inventory": playing.get("sources"),
+        "--connection": playing.get("connection") not in (None, "ssh", "paramiko"),
+        "a server in --up": creating["servers"],
+        **{f"-e {name}": name in variables for name in ADDRESS_VARIABLES},
+    }
+    for option in (option for option, is_given in options.items() if is_given):
+        raise UsageError(
+            f"{option} would run the playbook outside of the throwaway cluster",
+            hint="omit it, or use `provision play` for existing servers",
+        )
+
+
+def require_groups(groups: Sequence[str]) -> None:
+    """Raise UsageError for a name that an inventory cannot give to a group of nodes."""
+    for group in groups:
+        if not re.fullmatch(r"\w[\w-]*", group) or group in ("all", "ungrouped"):
+            raise UsageError(
+                f"--group cannot be {group!r}",
+                hint="name one group of the playbook's `hosts`, such as web; repeat it for more",
+            )
+
+
+def write_playbook(role: Path, folder: Path) -> Path:
+    """Write a playbook that applies a role to all nodes. It needs the role in the roles path."""
+    name = role.resolve().name
+    only_play = {"name": name, "hosts": "all", "become": True, "roles": [{"role": name}]}
+    playbook = folder / "role.yml"
+    playbook.write_text(json.dumps([only_play], ensure_ascii=False), encoding="utf-8")
+    return playbook
+
+
+def find_tests(subject: Path | None, given: Sequence[Path]) -> list[Path]:
+    """Return the given tests, or else the folder tests/ of the role or the project.
+
+    Raises:
+        UsageError: a given path contains no tests.
+    """
+    for path in given:
+        if not (Path(str(path).partition("::")[0]).is_file() or _has_tests(path)):
+            raise UsageError(
+                f"there are no tests in {path}",
+                hint="name a Python file, or a folder with files such as test_web.py",
+            )
+    if subject is None:
+        parents = [Path()]
+    else:
+        parents = [subject] if subject.is_dir() else [subject.parent, Path()]
+    return list(given) or [path / "tests" for path in parents if _has_tests(path / "tests")][:1]
+
+
+def _has_tests(folder: Path) -> bool:
+    return any(folder.rglob("test_*.py")) or any(folder.rglob("*_test.py"))
