@@ -10,6 +10,9 @@ inputs:
   up:
     description: Options of `provision up` for the test cluster, such as `--nodes 1`
     default: ""
+  test:
+    description: Options of `provision test`, such as `--no-idempotence` or `--tests tests/cluster`
+    default: ""
 runs:
   using: composite
   steps:
@@ -19,6 +22,7 @@ runs:
         COMMAND: ${{ inputs.command }}
         PLAY: ${{ inputs.play }}
         PROVISION_UP: ${{ inputs.up }}
+        PROVISION_TEST: ${{ inputs.test }}
     - if: always() && inputs.command == 'test'
       shell: sh
       run: '"$GITHUB_ACTION_PATH/provision.sh" clean'

@@ -1,14 +1,15 @@
 #!/bin/sh
 # Run a CI job. The GitHub action, the GitLab template and the Jenkinsfile in this folder call this.
 #
-# Usage: provision.sh test [ARGUMENTS]    create a cluster, run `provision play ARGUMENTS` on it,
-#                                         and verify it
+# Usage: provision.sh test [ARGUMENTS]    create a cluster, and run `provision test` on it with
+#                                         these arguments of `provision play`
 #        provision.sh clean               remove that cluster
 #        provision.sh drift [ARGUMENTS]   fail if `provision up` or `provision play ARGUMENTS` would
 #                                         change a cluster; change nothing
 #
-# PROVISION_UP contains options of `provision up` for `test`, such as `--nodes 1`. `drift` compares
-# the cluster with provision.yaml in the current folder. Reports are written to reports/.
+# For `test`, PROVISION_UP contains options of `provision up`, such as `--nodes 1`, and PROVISION_TEST
+# those of `provision test`, such as `--no-idempotence`. `drift` compares the cluster with
+# provision.yaml in the current folder. Reports are written to reports/.
 # PROVISION_ACCESS names an exported cluster for `drift`, and PROVISION_PASSPHRASE decrypts it.
 set -eu
 
@@ -24,11 +25,6 @@ if ! command -v provision >/dev/null; then
   PATH=$source/.venv/bin:$PATH
 fi
 
-play() {
-  provision play --junit reports/play.xml --html reports/play.html \
-    --code-quality reports/code-quality.json "$@"
-}
-
 if [ "$command" != drift ]; then
   # Jobs that share a Docker Engine need clusters with different names.
   job=${GITHUB_RUN_ID:-${CI_JOB_ID:-${BUILD_NUMBER:-local}}}
@@ -37,10 +33,13 @@ fi
 
 case $command in
   test)
-    provision up --yes ${PROVISION_UP:-} --html reports/up.html
-    provision bootstrap --html reports/bootstrap.html
-    [ $# -eq 0 ] || play "$@"
-    provision verify --junit reports/verify.xml --html reports/verify.html
+    status=0
+    provision test --on "$PROVISION_CLUSTER" --up "--yes ${PROVISION_UP:-}" ${PROVISION_TEST:-} \
+      -- "$@" || status=$?
+    for stage in up bootstrap play verify; do # Jobs may publish the report under these names.
+      [ ! -e reports/test.html ] || cp reports/test.html "reports/$stage.html"
+    done
+    exit "$status"
     ;;
   clean)
     provision down --yes
@@ -49,7 +48,8 @@ case $command in
     [ -z "${PROVISION_ACCESS:-}" ] || provision cluster import "$PROVISION_ACCESS"
     status=0
     [ ! -e provision.yaml ] || provision plan --exit-on-change || status=$?
-    [ $# -eq 0 ] || play --check --diff --exit-on-change "$@" || status=$?
+    [ $# -eq 0 ] || provision play --check --diff --exit-on-change --junit reports/play.xml \
+      --html reports/play.html --code-quality reports/code-quality.json "$@" || status=$?
     exit "$status"
     ;;
   *)

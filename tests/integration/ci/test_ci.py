@@ -106,6 +106,25 @@ def test_github_action_tests_a_playbook_on_a_new_cluster(job: Job) -> None:
         suites = list(ET.parse(job.folder / "reports" / report).getroot().iter("testsuite"))
         assert sum(int(suite.get("tests", "0")) for suite in suites) > 1
         assert all(suite.get("failures") == "0" for suite in suites)
+    pages = {page.stem for page in (job.folder / "reports").glob("*.html")}
+    assert pages == {"test", "up", "bootstrap", "play", "verify"}
+
+
+def test_job_fails_for_a_playbook_that_is_not_idempotent_and_for_a_failing_test(job: Job) -> None:
+    test = f"{job.source}/ci/provision.sh test -e program=true again.yml"
+    (job.folder / "again.yml").write_text("- {hosts: all, tasks: [command: '{{ program }}']}\n")
+    job.run(test, {"PROVISION_TEST": "--plain"}, expect=3)
+    (problem,) = json.loads((job.folder / "reports" / "code-quality.json").read_text())
+    assert problem["location"] == {"path": "again.yml", "lines": {"begin": 1}}
+    (job.folder / "tests").mkdir()
+    (job.folder / "tests" / "test_own.py").write_text("def test_own(host):\n    assert False\n")
+    job.run(test, {"PROVISION_TEST": "--plain --no-idempotence"}, expect=2)
+    assert "test_own" in (job.folder / "reports" / "verify.xml").read_text()
+    # The installed package's entry point provides the option.
+    (python,) = job.programs.parent.glob("tools/*/bin/python")
+    job.run(f"{python} -m pytest --provision-cluster {job.cluster} | grep '1 failed'", {})
+    job.run(f"{python} -m pytest -p no:pytest11.testinfra | grep \"fixture 'host' not found\"", {})
+    shutil.rmtree(job.folder / "tests")
 
 
 def test_gitlab_job_fails_only_if_the_cluster_has_drifted(job: Job) -> None:
