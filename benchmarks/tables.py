@@ -25,6 +25,7 @@ TARGETS = {
     "large-file": "bench-files",
     "tree": "bench-files",
     "bootstrap": "bench-bootstrap",
+    "roles": "bench-roles",
     "nodes": "bench-nodes",
     "startup": "bench-startup",
 }

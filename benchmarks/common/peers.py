@@ -12,7 +12,14 @@ from common.measure import Contender
 
 HERE = Path(__file__).resolve().parent.parent
 VENV = HERE / ".venv-peers"
-PACKAGES = ("ansible>=12,<13", "mitogen>=0.3.27", "pyinfra>=3,<4")
+PACKAGES = (
+    "ansible>=12,<13",
+    "mitogen>=0.3.27",
+    "pyinfra>=3,<4",
+    "molecule>=25",
+    "molecule-plugins[docker]",
+    "pytest-testinfra",
+)
 PROVISION = Path(sys.executable).parent / "provision"
 
 
@@ -20,7 +27,7 @@ def peer(command: str) -> Path:
     """Return the path of another tool's program. All tools are installed on first use."""
     program = VENV / "bin" / command
     if not program.exists():
-        print("installing Ansible, Mitogen and pyinfra from PyPI", file=sys.stderr)
+        print("installing Ansible, Mitogen, pyinfra and Molecule from PyPI", file=sys.stderr)
         subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
         subprocess.run([VENV / "bin" / "pip", "install", "-q", *PACKAGES], check=True)
     return program

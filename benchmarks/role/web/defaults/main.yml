@@ -1,0 +1,2 @@
+web_user: web
+web_port: 8080

@@ -1,0 +1,3 @@
+- name: Reload
+  ansible.builtin.command: touch /srv/web/reloaded
+  changed_when: true
