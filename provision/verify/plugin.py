@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from testinfra.host import Host
 
 from provision.access.view import ClusterView, Finding
 from provision.deprecation import warn
@@ -21,6 +20,7 @@ from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
 from provision.verify.hosts import NodeInventory
+from provision.verify.modules import NodeHost
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
 from provision.verify.results import SUITE, CheckResult, area_of, result_of_import, result_of_test
 
@@ -124,13 +124,12 @@ class VerifyPlugin:
         self._report = report
         self._tracebacks = tracebacks
         self._inventory = NodeInventory([node.name for node in view.nodes], inventory)
-        self._hosts: dict[str, Host] = {}
-        for node in view.nodes:
-            host = Host(
+        self._hosts = {
+            node.name: NodeHost(
                 NodeBackend(node.name, view, self._plan.ssh_config, self._inventory.variables)
             )
-            host.backend.set_host(host)
-            self._hosts[node.name] = host
+            for node in view.nodes
+        }
         self._node_tests: dict[pytest.Item, Future[None]] = {}
         self.results: list[CheckResult] = []
         self.interrupted = False

@@ -36,20 +36,22 @@ def node_of(host: Any, cluster: ClusterView) -> Node:
 
 def expect_service(host: Any, name: str) -> None:
     """Fail unless a systemd service runs and starts at boot."""
-    # testinfra's own service module needs seven commands for this.
-    properties = host.run("systemctl show --property=ActiveState,UnitFileState %s", name).stdout
-    stopped = "ActiveState=active" not in properties.splitlines()
+    service = host.service(name)
     hint = f"run `provision bootstrap`, or read `journalctl -u {name}` on the node"
-    fail_if(stopped, host, f"does not run the service {name}", hint=hint)
-    disabled = "UnitFileState=enabled" not in properties.splitlines()
+    fail_if(not service.is_running, host, f"does not run the service {name}", hint=hint)
+    # is_enabled is also true for a unit that is enabled only until the next boot.
+    disabled = service.systemd_properties.get("UnitFileState") != "enabled"
     hint = f"run `systemctl enable {name}` on the node"
     fail_if(disabled, host, f"does not start the service {name} at boot", hint=hint)
 
 
 def listening(host: Any, port: int) -> list[str]:
     """Return the addresses on which a node accepts TCP connections to a port."""
-    lines = host.check_output(f"ss -Hltn 'sport = :{port}'").splitlines()
-    return [line.split()[3].rpartition(":")[0] for line in lines]
+    return [
+        url.removeprefix("tcp://").removesuffix(f":{port}")
+        for url in host.socket.get_listening_sockets()
+        if url.startswith("tcp://") and url.endswith(f":{port}")
+    ]
 
 
 def engine_info(host: Any, cluster: ClusterView) -> dict[str, Any]:

@@ -28,11 +28,12 @@ def test_engine_answers(host: Any, cluster: ClusterView) -> None:
 
 def test_socket_is_private(host: Any) -> None:
     """Users who can write to the socket can become root on the node."""
-    kind, _, mode = host.run("stat -Lc %F,%a /var/run/docker.sock").stdout.strip().partition(",")
+    socket = host.file("/var/run/docker.sock")
     hint = "run `systemctl restart docker.socket` on the node"
-    fail_if(kind != "socket", host, "has no socket /var/run/docker.sock", hint=hint)
+    fail_if(not socket.is_socket, host, "has no socket /var/run/docker.sock", hint=hint)
     problem = "gives all its users root access through /var/run/docker.sock"
-    fail_if(not mode.endswith("0"), host, problem, f"the socket has mode {mode}", hint)
+    mode = socket.mode
+    fail_if(bool(mode & 0o007), host, problem, f"the socket has mode {mode:o}", hint)
 
 
 def test_engine_is_not_on_the_network_without_tls(host: Any) -> None:

@@ -34,7 +34,8 @@ CLUSTER_UNITS = (
 
 def test_ssh_reaches_the_right_machine(host: Any, cluster: ClusterView) -> None:
     """Check that the machine has the host name that the cluster has recorded."""
-    finding = renamed(node_of(host, cluster), host.check_output("cat /proc/sys/kernel/hostname"))
+    hostname = host.file("/proc/sys/kernel/hostname").content_string.strip()
+    finding = renamed(node_of(host, cluster), hostname)
     fail_with([finding] if finding else [])
 
 
