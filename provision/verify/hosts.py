@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from copy import deepcopy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from provision.errors import UsageError
+from provision.errors import InventoryError
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -34,20 +35,24 @@ class NodeInventory:
         self._nodes = nodes
         self._load = load
 
-    def select(self, specifications: object) -> list[str]:
+    def select(self, specifications: object, warn: Callable[[str], None]) -> list[str]:
         """Return the nodes that a value of ``testinfra_hosts`` selects, in the cluster's order.
 
+        Entries that name nothing in the cluster are ignored, because the file may also be run by
+        Molecule or plain testinfra. Without other entries, all nodes are selected.
+
         Raises:
-            ProvisionError: the value is invalid, or names something that is no node or group.
+            ProvisionError: the inventory cannot be read.
         """
-        if isinstance(specifications, str):
+        if isinstance(specifications, str) or not isinstance(specifications, Iterable):
             specifications = [specifications]
-        entries = list(specifications) if isinstance(specifications, Iterable) else [None]
-        selected: set[str] = set()
-        for entry in entries:
-            if not isinstance(entry, str):
-                raise UsageError("it is not a list of strings", hint=self._hint())
-            selected |= self._match(entry)
+        matches = [self._match(entry, warn) for entry in specifications]
+        if all(match is None for match in matches):
+            warn(f"testinfra_hosts names no node, so the tests run on all nodes; {self._hint()}")
+            return list(self._nodes)
+        selected = {name for match in matches for name in match or ()}
+        if not selected:
+            warn(f"testinfra_hosts matches no node, so tests with host are skipped; {self._hint()}")
         return [name for name in self._nodes if name in selected]
 
     def variables(self, node: str) -> dict[str, Any]:
@@ -61,20 +66,22 @@ class NodeInventory:
         }
         return _Variables(variables)
 
-    def _match(self, entry: str) -> set[str]:
-        scheme, separator, pattern = entry.partition("://")
-        if not separator:
-            pattern = entry
-        elif scheme in _SCHEMES:
-            pattern = pattern.partition("?")[0].rpartition("@")[2]
-        else:
-            raise UsageError(f"'{entry}' is not a node of the cluster", hint=self._hint())
-        for name, _ in self._inventory.unknown_names(pattern):
-            raise UsageError(f"the cluster has no node or group '{name}'", hint=self._hint())
-        names = {host.name for host in self._inventory.match(pattern)}
-        if not pattern.strip() or (names and names.isdisjoint(self._nodes)):
-            raise UsageError(f"'{entry}' is not a node of the cluster", hint=self._hint())
-        return names
+    def _match(self, entry: object, warn: Callable[[str], None]) -> set[str] | None:
+        """Return the nodes of an entry; None if it names nothing in the cluster."""
+        inventory, pattern = self._inventory, _pattern(entry)
+        try:
+            unknown = [name for name, _ in inventory.unknown_names(pattern)]
+            names = {host.name for host in inventory.match(pattern)} if pattern else set()
+        except InventoryError as error:
+            warn(f"ignoring {_shown(entry)} in testinfra_hosts: {error.message}")
+            return None
+        nodes = names.intersection(self._nodes)
+        if not nodes and (names or unknown or not pattern):
+            warn(f"ignoring {_shown(entry)} in testinfra_hosts: it is no node or group")
+            return None
+        for name in unknown:
+            warn(f"ignoring {name!r} in testinfra_hosts: it is no node or group")
+        return nodes
 
     def _hint(self) -> str:
         from provision import grouping
@@ -93,3 +100,20 @@ class NodeInventory:
         from provision.inventory.export import as_list
 
         return dict(as_list(self._inventory)["_meta"]["hostvars"])
+
+
+def _pattern(entry: object) -> str:
+    """Return the host pattern in an entry of ``testinfra_hosts``; "" if it has none."""
+    if not isinstance(entry, str):
+        return ""
+    scheme, separator, address = entry.partition("://")
+    if not separator:
+        return entry.strip()
+    if scheme not in _SCHEMES:
+        return ""
+    return re.sub(r":\d+$", "", address.partition("?")[0].rpartition("@")[2])
+
+
+def _shown(entry: object) -> str:
+    """Return an entry without its user and options, which can contain passwords."""
+    return repr(re.sub(r"(?<=://).*@|\?.*", "", entry) if isinstance(entry, str) else entry)

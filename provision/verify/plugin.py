@@ -8,6 +8,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Generator, Mapping
 from concurrent.futures import Future
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -16,9 +17,11 @@ import pytest
 from provision.access.view import ClusterView, Finding
 from provision.deprecation import warn
 from provision.errors import ProvisionError
+from provision.terminal import clean
 from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
+from provision.verify.failures import shown_path
 from provision.verify.hosts import NodeInventory
 from provision.verify.modules import NodeHost
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
@@ -135,6 +138,7 @@ class VerifyPlugin:
         self.interrupted = False
         self.not_found: list[str] = []
         self._own_files: set[str] = set()
+        self._warnings: list[str] = []
 
     @pytest.hookimpl(wrapper=True, trylast=True)
     def pytest_load_initial_conftests(self) -> Generator[None, Any, Any]:
@@ -174,22 +178,35 @@ class VerifyPlugin:
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "host" in metafunc.fixturenames:
-            names = self._nodes_of(metafunc.module)
+            names = self._nodes_of(metafunc)
             hosts = [self._hosts[name] for name in names]
             metafunc.parametrize("host", hosts, ids=names, indirect=True, scope="module")
         if metafunc.definition.path.parent == SUITE and "check" in metafunc.fixturenames:
             checks = metafunc.module.cluster_checks(self._view)
             metafunc.parametrize("check", checks, ids=[check.name for check in checks])
 
-    def _nodes_of(self, module: object) -> list[str]:
+    def _nodes_of(self, metafunc: pytest.Metafunc) -> list[str]:
         """Return the nodes on which the tests of a file run."""
-        selection = getattr(module, "testinfra_hosts", None)
+        selection = getattr(metafunc.module, "testinfra_hosts", None)
+        if selection is None:
+            return list(self._hosts)
         try:
-            return list(self._hosts) if selection is None else self._inventory.select(selection)
+            return self._inventory.select(selection, partial(self._warn, metafunc.definition))
         except ProvisionError as error:
             hint = f"; {error.hint}" if error.hint else ""
-            reason = f"testinfra_hosts is invalid: {error.message}{hint}"
+            reason = f"cannot read the inventory for testinfra_hosts: {error.message}{hint}"
         pytest.fail(reason, pytrace=False)
+
+    def _warn(self, node: pytest.Item | pytest.Collector, text: str) -> None:
+        """Warn once about a file, after the collection or in pytest's own summary."""
+        line = clean(f"warning: {shown_path(node.path)}: {text}\n")
+        if line not in self._warnings:
+            self._warnings.append(line)
+            if node.config.pluginmanager.has_plugin("warnings"):
+                node.warn(pytest.PytestWarning(text))
+
+    def pytest_collection_finish(self) -> None:
+        sys.stderr.writelines(self._warnings)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:

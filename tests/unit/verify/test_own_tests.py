@@ -128,7 +128,9 @@ def test_leaving_out_the_builtin_checks_requires_own_tests(tmp_path: Path) -> No
         ("web", ["web-1", "web-2"]),
         (["*-1", "db"], ["web-1", "db-1"]),
         (["ansible://all:!web?force_ansible=True"], ["db-1"]),
-        (["ssh://root@web-1"], ["web-1"]),
+        (["ssh://root@web-1:22"], ["web-1"]),
+        (["local://", "db", "instance"], ["db-1"]),
+        (["db:instance"], ["db-1"]),
     ],
 )
 def test_testinfra_hosts_selects_nodes(run: Run, hosts: object, nodes: list[str]) -> None:
@@ -136,17 +138,30 @@ def test_testinfra_hosts_selects_nodes(run: Run, hosts: object, nodes: list[str]
     assert [(result.node, result.outcome) for result in results] == [(n, "passed") for n in nodes]
 
 
-def test_tests_of_an_empty_group_are_skipped(run: Run) -> None:
-    (result,) = run(f"testinfra_hosts = ['empty']\n{PASSING}").results
+@pytest.mark.parametrize("pattern", ["empty", "empty[0]", "web:&db"])
+def test_tests_of_an_empty_group_are_skipped_with_a_warning(
+    run: Run, capfd: pytest.CaptureFixture[str], pattern: str
+) -> None:
+    (result,) = run(f"testinfra_hosts = [{pattern!r}]\n{PASSING}").results
     assert result.outcome == "skipped"
+    assert "warning: tests/test_web.py: testinfra_hosts matches no node" in capfd.readouterr().err
 
 
-@pytest.mark.parametrize("hosts", [["wbe"], ["local://"], ["localhost"], [""], [1], 1])
-def test_testinfra_hosts_refuses_anything_but_nodes(run: Run, hosts: object) -> None:
-    (result,) = run(f"testinfra_hosts = {hosts!r}\n{PASSING}").results
-    assert result.outcome == "failed"
-    assert result.message.startswith("tests/test_web.py: testinfra_hosts is invalid: ")
-    assert "list nodes (web-1, web-2, db-1) or groups (all, db, empty, web)" in result.message
+@pytest.mark.parametrize(
+    "hosts",
+    [["instance"], ["local://"], ["localhost"], ["ssh://u:hunter2@x"], ["~("], [""], [1], 1],
+)
+def test_entries_that_name_nothing_are_ignored_with_a_warning(
+    run: Run, capfd: pytest.CaptureFixture[str], hosts: object
+) -> None:
+    source = f"testinfra_hosts = {hosts!r}\n{PASSING}def test_b(host): pass\n"
+    verdict = run(source, "tests/test_web.py::test_a")
+    assert (verdict.exit_code, [r.node for r in verdict.results]) == (0, ["web-1", "web-2", "db-1"])
+    ignored, fallback = capfd.readouterr().err.splitlines()
+    assert ignored.startswith("warning: tests/test_web.py: ignoring ") and "hunter2" not in ignored
+    assert fallback.endswith(
+        "run on all nodes; list nodes (web-1, web-2, db-1) or groups (all, db, empty, web)"
+    )
 
 
 def test_a_test_gets_the_variables_of_its_node(run: Run) -> None:
