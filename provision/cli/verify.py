@@ -44,6 +44,14 @@ if TYPE_CHECKING:
     help="Test the network between all pairs of nodes, instead of three peers per node.",
 )
 @click.option("--no-builtin", is_flag=True, help="Run only your own tests in PATHS.")
+@click.option(
+    "--group",
+    "groups",
+    multiple=True,
+    hidden=True,
+    metavar="NAME",
+    help="Add all nodes to a group for this run. Repeatable.",
+)
 @html_option
 @common_options
 @click.pass_context
@@ -56,6 +64,7 @@ def command(
     json_report: Path | None,
     all_pairs: bool = False,
     no_builtin: bool = False,
+    groups: tuple[str, ...] = (),
 ) -> int:
     """Check that the cluster works.
 
@@ -86,6 +95,7 @@ def command(
             tracebacks=common.verbosity >= 3,
             all_pairs=all_pairs,
             builtin=builtin,
+            groups=groups,
         )
         report.end()
     if common.record:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -29,6 +30,7 @@ from provision.errors import ProvisionError, UsageError
 from provision.transport.pool import SessionPool
 
 if TYPE_CHECKING:
+    from provision.inventory import Inventory
     from provision.verify.results import CheckResult
     from provision.verify.run import Verdict
 
@@ -46,6 +48,7 @@ def verify(
     tracebacks: bool = False,
     all_pairs: bool = False,
     builtin: bool = True,
+    groups: Sequence[str] = (),
 ) -> Verdict:
     """Check a cluster. ``provision.verify.run.verify`` describes the other parameters.
 
@@ -55,6 +58,7 @@ def verify(
         started: called before the checks, with the number of checks per area and the nodes' status.
         all_pairs: test every pair of nodes, instead of a few peers per node.
         builtin: run provision's own checks, too. Without them, nodes need no Docker or Consul.
+        groups: more groups that contain all nodes, for the tests in ``paths``. They are not stored.
 
     Raises:
         UsageError: the cluster or some of its machines do not exist, or no check was selected.
@@ -64,6 +68,12 @@ def verify(
             "there is nothing to run without the built-in checks",
             hint="name your own tests, as in `provision verify --no-builtin tests/`",
         )
+    for group in groups:
+        if not re.fullmatch(r"\w[\w-]*", group) or group == "ungrouped":
+            raise UsageError(
+                f"cannot add the nodes to the group {group!r}",
+                hint="name one group, such as web; repeat --group for more",
+            )
     cluster = Cluster.open(workspace, name)
     cluster.require_machines()
     rows = node_rows(cluster)
@@ -117,12 +127,19 @@ def verify(
             paths=paths,
             tracebacks=tracebacks,
             ssh_config=cluster.store.ssh_config,
-            inventory=cluster.inventory,
+            inventory=partial(_inventory, cluster, [node.name for node in view.nodes], groups),
         )
         if os.environ.get("GITHUB_ACTIONS"):
             _annotate(verdict.results)
         image_build.result()
         return verdict
+
+
+def _inventory(cluster: Cluster, nodes: Sequence[str], groups: Sequence[str]) -> Inventory:
+    inventory = cluster.inventory()
+    for group in groups:
+        inventory.add_group(group, nodes)
+    return inventory
 
 
 def _annotate(results: Sequence[CheckResult]) -> None:

@@ -1,0 +1,67 @@
+"""What `provision verify` prints about users' own tests, on a cluster that is a mock."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from provision.access.view import ClusterView, Node
+from provision.cli import main
+from provision.cluster import verify as operation
+from provision.cluster.status import NodeStatus
+from provision.inventory.sources import load_inventory
+from tests.unit.verify.test_own_tests import PASSING
+
+Run = Callable[..., tuple[int, str]]
+
+
+@pytest.fixture
+def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Run:
+    """Return a function that verifies tests/test_web.py, and returns the exit code and output."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("GITHUB_ACTIONS", raising=False)
+    Path("tests").mkdir()
+    no_access: Any = None
+    cluster = Mock(inventory=lambda: load_inventory(["n-1,"]))
+    cluster.name = "c"
+    cluster.view.return_value = ClusterView([Node("n-1", "127.0.0.1", "manager", "")], no_access)
+    status = Mock(NodeStatus, state="running", problem="", unformed=())
+    status.name = "n-1"
+    explanations = Mock(unexplained=lambda area, lines: lines)
+    explanations.faults.return_value = explanations.lines.return_value = []
+    monkeypatch.setattr(operation.Cluster, "open", lambda workspace, name: cluster)
+    monkeypatch.setattr(operation, "node_rows", lambda cluster: [])
+    monkeypatch.setattr(operation, "ask_nodes", lambda view, rows: [status])
+    monkeypatch.setattr(operation, "Explanations", lambda nodes: explanations)
+    monkeypatch.setattr("provision.cluster.status.Explanations", lambda nodes: explanations)
+
+    def run_source(source: str, *arguments: str) -> tuple[int, str]:
+        Path("tests/test_web.py").write_text(source)
+        try:
+            code = main(["verify", "--no-builtin", *(arguments or ["tests"])])
+        except SystemExit as error:
+            code = error.code
+        return code, "".join(capfd.readouterr())
+
+    return run_source
+
+
+def test_group_adds_all_nodes_to_groups_for_one_run(run: Run) -> None:
+    source = """
+testinfra_hosts = ["web"]
+def test_a(host):
+    assert host.ansible.get_variables()["group_names"] == ["all", "db", "web"]
+"""
+    code, output = run(source, "tests", "--group", "web", "--group", "db")
+    assert code == 0 and "1 check passed" in output and "warning" not in output
+    code, output = run(source)
+    assert code == 2 and "ignoring 'web'" in output
+
+
+def test_group_refuses_a_pattern(run: Run) -> None:
+    code, output = run(PASSING, "tests", "--group", "web,db")
+    assert code != 0 and "cannot add the nodes to the group 'web,db'" in output
