@@ -10,6 +10,7 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, Self
 
+from provision import grouping
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import (
     HTTP_TIMEOUT,
@@ -79,6 +80,10 @@ class CompatibleView(ClusterView):
     def of(cls, view: ClusterView) -> Self:
         """Return a view of the same cluster."""
         return cls(**{field.name: getattr(view, field.name) for field in fields(view)})
+
+    def __repr__(self) -> str:
+        # pytest prints this for a failed test, and the fields lead to secret variables.
+        return f"<cluster of {grouping.names([node.name for node in self.nodes])}>"
 
     @property
     def runner(self) -> Nodes:

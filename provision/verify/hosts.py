@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, ItemsView, Iterable, Mapping, Sequence, ValuesView
 from copy import deepcopy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -22,6 +22,39 @@ class _Variables(dict[str, Any]):
 
     def __repr__(self) -> str:
         return f"<variables {', '.join(self)}>"
+
+    def copy(self) -> _Variables:
+        return _Variables(self)
+
+    def values(self) -> Any:
+        return _Values(self)
+
+    def items(self) -> Any:
+        return _Items(self)
+
+
+# These inherit a repr that shows the repr of the mapping.
+class _Values(ValuesView[Any]):
+    pass
+
+
+class _Items(ItemsView[str, Any]):
+    pass
+
+
+def explain_comparison(operator: str, left: object, right: object) -> list[str] | None:
+    """Explain a failed comparison of all variables without values; return None for others."""
+    if not any(isinstance(side, _Variables | _Values | _Items) for side in (left, right)):
+        return None
+    lines = [f"{left!r} {operator} {right!r}"]
+    if operator == "==" and isinstance(left, Mapping) and isinstance(right, Mapping):
+        names = [
+            str(name)
+            for name in {**left, **right}
+            if name not in left or name not in right or left[name] != right[name]
+        ]
+        lines.append(f"these variables differ: {', '.join(names)}")
+    return lines
 
 
 class NodeInventory:

@@ -22,7 +22,7 @@ from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
 from provision.verify.failures import shown_path
-from provision.verify.hosts import NodeInventory
+from provision.verify.hosts import NodeInventory, explain_comparison
 from provision.verify.modules import NodeHost
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
 from provision.verify.results import SUITE, CheckResult, area_of, result_of_import, result_of_test
@@ -73,6 +73,12 @@ def ahead(checks: ParallelChecks) -> Ahead:
 def _testinfra_host(host: Any) -> Any:
     """Return the host under the name that testinfra's own plugin offers, too."""
     return host
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_assertrepr_compare(op: str, left: object, right: object) -> list[str] | None:
+    """Replace pytest's comparison of a node's variables, which would show secrets."""
+    return explain_comparison(op, left, right)
 
 
 def _is_substitute(item: pytest.Item) -> bool:

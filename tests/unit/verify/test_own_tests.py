@@ -176,9 +176,32 @@ def test_variables(host):
     assert [result.outcome for result in run(source).results] == ["passed", "passed"]
 
 
-def test_a_failure_does_not_reveal_the_other_variables(run: Run) -> None:
+@pytest.mark.parametrize("tracebacks", [False, True])
+@pytest.mark.parametrize(
+    "claim",
+    [
+        "'port' in variables",
+        "variables == {'port': 80}",
+        "{'password': 'x'} == variables.copy()",
+        "[variables] == [{}]",
+        "80 in variables.values()",
+        "variables.values() == [80]",
+        "variables.items() <= {'port': 80}.items()",
+    ],
+)
+def test_a_failure_does_not_reveal_the_other_variables(
+    run: Run, monkeypatch: pytest.MonkeyPatch, claim: str, tracebacks: bool
+) -> None:
+    monkeypatch.setenv("CI", "true")  # pytest then shows whole differences.
     Path("hosts.ini").write_text("web-1 password=hunter2\n")
-    source = "def test_a(host):\n    assert 'port' in host.ansible.get_variables()\n"
-    message = run(source, junit=Path("junit.xml")).results[0].message
-    assert "password" in message
+    source = (
+        f"def test_a(host):\n    variables = host.ansible.get_variables()\n    assert {claim}\n"
+    )
+    message = run(source, junit=Path("junit.xml"), tracebacks=tracebacks).results[0].message
+    assert "<variables" in message
     assert "hunter2" not in message + Path("junit.xml").read_text()
+
+
+def test_a_failure_does_not_reveal_the_fields_of_the_cluster(run: Run) -> None:
+    (result,) = run("def test_a(cluster): assert cluster is None\n").results
+    assert "(assert <cluster of web-1, web-2, db-1> is None)" in result.message
