@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
@@ -15,7 +17,7 @@ from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
-from provision.terminal import quantity
+from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cluster.status import NodeStatus
@@ -104,7 +106,7 @@ def command(
         common.record.checks += [CheckRecord(**asdict(result)) for result in verdict.results]
     failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
     for line in report.explanations.lines(condense=not common.verbosity):
-        click.secho(line, fg="red")
+        click.secho(_as_text(line), fg="red")
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
@@ -189,7 +191,7 @@ class _AreaReport:
     def _show_failure(self, area: str, lines: Sequence[str]) -> None:
         from provision.report.narration import Line
 
-        for number, line in enumerate(map(self._with_cluster, lines)):
+        for number, line in enumerate(_as_text(self._with_cluster(line)) for line in lines):
             styled = Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")
             self._phases[area].write([styled])
 
@@ -223,6 +225,14 @@ class _AreaReport:
         if not phase.ended:
             phase.result = _summary(results)
             phase.end(failed=any(result.outcome == "failed" for result in results))
+
+
+def _as_text(line: str) -> str:
+    """Keep GitHub Actions from running a line of a node's output as a workflow command."""
+    if not os.environ.get("GITHUB_ACTIONS"):
+        return line
+    # The runner accepts `::NAME` after leading spaces, and `##[NAME]` anywhere in a line.
+    return re.sub(r"(?m)^(\s*):(?=:.*::)", r"\1: ", clean(line)).replace("##[", "## [")
 
 
 def _summary(results: Iterable[CheckResult]) -> str:

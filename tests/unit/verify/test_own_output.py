@@ -65,3 +65,14 @@ def test_a(host):
 def test_group_refuses_a_pattern(run: Run) -> None:
     code, output = run(PASSING, "tests", "--group", "web,db")
     assert code != 0 and "cannot add the nodes to the group 'web,db'" in output
+
+
+def test_captured_output_is_no_workflow_command(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    lines = ["::error::a", "\x1b[0m ::stop-commands::b", "c ##[error]d", "::1 localhost"]
+    source = f"def test_a():\n    print(*{lines!r}, sep='\\n')\n    assert 0\n"
+    assert "  ::error::a\n" in run(source)[1]
+    monkeypatch.setenv("GITHUB_ACTIONS", "true")
+    output = [line.strip() for line in run(source)[1].splitlines()]
+    assert {": :error::a", ": :stop-commands::b", "c ## [error]d", "::1 localhost"} <= set(output)
+    (annotation,) = (line for line in output if line.startswith("::e") or "##[" in line)
+    assert annotation.startswith("::error file=")
