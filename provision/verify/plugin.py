@@ -25,7 +25,14 @@ from provision.verify.failures import shown_path
 from provision.verify.hosts import NodeInventory, explain_comparison
 from provision.verify.modules import NodeHost
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
-from provision.verify.results import SUITE, CheckResult, area_of, result_of_import, result_of_test
+from provision.verify.results import (
+    SUITE,
+    CheckResult,
+    area_of,
+    result_of_import,
+    result_of_test,
+    with_teardown,
+)
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -144,6 +151,7 @@ class VerifyPlugin:
         self.interrupted = False
         self.not_found: list[str] = []
         self._own_files: set[str] = set()
+        self._pending: CheckResult | None = None
         self._warnings: list[str] = []
 
     @pytest.hookimpl(wrapper=True, trylast=True)
@@ -261,7 +269,11 @@ class VerifyPlugin:
         report = yield
         if report.when == "call" or report.outcome != "passed":
             error = call.excinfo.value if call.excinfo else None
-            self._add(result_of_test(item, report, tracebacks=self._tracebacks, error=error))
+            result = result_of_test(item, report, tracebacks=self._tracebacks, error=error)
+            self._pending = with_teardown(self._pending, result) if self._pending else result
+        # A test has one result, as announced to ``started``, so it must wait for the teardown.
+        if report.when == "teardown":
+            self._add_pending()
         return report
 
     # With tryfirst, pytest has stopped capturing the output when the result is printed.
@@ -283,6 +295,11 @@ class VerifyPlugin:
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         _show_deprecations(report)
 
+    def _add_pending(self) -> None:
+        result, self._pending = self._pending, None
+        if result:
+            self._add(result)
+
     def _add(self, result: CheckResult) -> None:
         self.results.append(result)
         self._report(result)
@@ -293,5 +310,6 @@ class VerifyPlugin:
 
     def pytest_sessionfinish(self) -> None:
         self._checks.stop(CLEANUP_TIMEOUT)
+        self._add_pending()
         # A program may verify again, after the user has edited the tests.
         _forget_modules(self._own_files)

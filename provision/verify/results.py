@@ -91,11 +91,28 @@ def result_of_test(
     if item.path.parent == SUITE:
         return replace(result, message=_message(report, tracebacks))
     at, reason = failures.describe_test(item, report, error)
+    if report.when == "teardown":
+        reason += "\n  (in the teardown of a fixture)"
     names = [node.name for node in item.listchain() if isinstance(node, pytest.Class)]
     # The title names the node already.
     test = "::".join([failures.shown_path(item.path), *names, item.name])
     test = test.removesuffix(f"[{result.node}]")
     return OwnFailure(replace(result, message=_own_message(reason, report, tracebacks)), test, at)
+
+
+def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
+    """Return one result for a test and its teardown, or for its subtests."""
+    if later.outcome != "failed":
+        return earlier
+    # The later message ends with the captured output of both.
+    reasons = [earlier.message.partition("\ncaptured ")[0], later.message]
+    first = earlier if earlier.outcome == "failed" else later
+    result = replace(
+        CheckResult(*astuple(first)),
+        message="\n".join(filter(None, reasons)),
+        seconds=round(earlier.seconds + later.seconds, 3),
+    )
+    return OwnFailure(result, first.test, first.at) if isinstance(first, OwnFailure) else result
 
 
 def result_of_import(

@@ -76,3 +76,22 @@ def test_captured_output_is_no_workflow_command(run: Run, monkeypatch: pytest.Mo
     assert {": :error::a", ": :stop-commands::b", "c ## [error]d", "::1 localhost"} <= set(output)
     (annotation,) = (line for line in output if line.startswith("::e") or "##[" in line)
     assert annotation.startswith("::error file=")
+
+
+@pytest.mark.parametrize("body", ["pass", "raise KeyError('first')"])
+def test_a_failed_teardown_of_the_last_test_is_shown(run: Run, body: str) -> None:
+    source = f"""
+import pytest
+@pytest.fixture
+def thing():
+    yield
+    raise OSError("cannot" + " clean up")
+def test_a(thing):
+    print("some" + "thing")
+    {body}
+"""
+    code, output = run(source)
+    assert code == 2 and output.endswith("1 of 1 checks failed\n")
+    assert "(OSError: cannot clean up)" in output and "in the teardown" in output
+    assert ("KeyError" in output) == (body != "pass")
+    assert output.count("something") == 1
