@@ -223,8 +223,11 @@ class _AreaReport:
             named = text if text.startswith((f"{node} ", f"{node}: ")) else f"{node}: {text}"
             self._show_failure(area, grouping.with_others(named, others).splitlines())
         if not phase.ended:
-            phase.result = _summary(results)
-            phase.end(failed=any(result.outcome == "failed" for result in results))
+            size = self._sizes.get(area, 0)
+            is_cut_short = len(results) < size
+            stopped = f"stopped after {len(results)} of {quantity(size, 'check')}"
+            phase.result = stopped if is_cut_short else _summary(results)
+            phase.end(failed=is_cut_short or any(result.outcome == "failed" for result in results))
 
 
 def _as_text(line: str) -> str:

@@ -40,6 +40,25 @@ def describe_import(file: Path, error: BaseException) -> tuple[Location, str]:
     return at, f"{at}: {reason}\n  {source.strip()}".rstrip()
 
 
+def describe_stop(error: BaseException) -> tuple[Location, str]:
+    """Return the user's line that ended the run, if there is one, and the reason."""
+    if type(error).__name__ == "PluginImportFailure" and error.__cause__:
+        error = error.__cause__
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        file = Path(frame.filename)
+        if file.is_file() and not any(map(file.is_relative_to, _LIBRARIES)):
+            at = Location(shown_path(file), frame.lineno or 0)
+            return at, f"{at}: {_exception_text(error)}\n  {frame.line}"
+    return Location("."), _exception_text(error)
+
+
+_LIBRARIES = (
+    Path(__file__).parents[1],
+    Path(traceback.__file__).parent,
+    Path(pytest.__file__).parents[1],
+)
+"""The folders of provision, the standard library and the installed packages."""
+
 _EXPLAINED = (pytest.fail.Exception, pytest.Collector.CollectError)
 """Errors whose text is complete without the name of their class."""
 

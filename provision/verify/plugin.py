@@ -6,7 +6,7 @@ import os
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Collection, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
@@ -30,9 +30,11 @@ from provision.verify.results import (
     CheckResult,
     area_of,
     result_of_import,
+    result_of_stop,
     result_of_test,
     with_teardown,
 )
+from provision.verify.stops import forget_modules
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -92,13 +94,6 @@ def _is_substitute(item: pytest.Item) -> bool:
     return item.path.parent == SUITE and item.name == "test_formed"
 
 
-def _forget_modules(files: Collection[str]) -> None:
-    """Make the next import of these files execute them again."""
-    for name, module in list(sys.modules.items()):
-        if getattr(module, "__dict__", {}).get("__file__") in files:
-            del sys.modules[name]
-
-
 def _show_deprecations(report: pytest.TestReport | pytest.CollectReport) -> None:
     """Print the warnings about old spellings that pytest has captured with a test's output."""
     lines = report.capstderr.splitlines(keepends=True)
@@ -153,18 +148,6 @@ class VerifyPlugin:
         self._own_files: set[str] = set()
         self._pending: CheckResult | None = None
         self._warnings: list[str] = []
-
-    @pytest.hookimpl(wrapper=True, trylast=True)
-    def pytest_load_initial_conftests(self) -> Generator[None, Any, Any]:
-        """Leave a broken conftest.py to the collection, which reports it like a test file."""
-        try:
-            return (yield)
-        except Exception as error:
-            if type(error).__name__ != "ConftestImportFailure":  # pytest does not export it.
-                raise
-            # Otherwise, the next import would succeed with the half-executed module.
-            _forget_modules({str(getattr(error, "path", ""))})
-            return []
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection(self) -> Generator[None, Any, Any]:
@@ -279,9 +262,9 @@ class VerifyPlugin:
     # With tryfirst, pytest has stopped capturing the output when the result is printed.
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, Any, Any]:
-        report = yield
         if isinstance(collector, pytest.Module) and collector.path.parent != SUITE:
             self._own_files.add(str(collector.path))
+        report = yield
         if report.outcome == "failed":
             call = getattr(report, "call", None)
             error = call.excinfo.value if call and call.excinfo else None
@@ -294,6 +277,11 @@ class VerifyPlugin:
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         _show_deprecations(report)
+
+    def add_stop(self, error: BaseException) -> None:
+        """Report the exception that ended the run early as a failed check."""
+        self._add_pending()
+        self._add(result_of_stop(error, tracebacks=self._tracebacks))
 
     def _add_pending(self) -> None:
         result, self._pending = self._pending, None
@@ -312,4 +300,4 @@ class VerifyPlugin:
         self._checks.stop(CLEANUP_TIMEOUT)
         self._add_pending()
         # A program may verify again, after the user has edited the tests.
-        _forget_modules(self._own_files)
+        forget_modules(self._own_files)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import traceback
 from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -41,7 +42,8 @@ class OwnFailure(CheckResult):
     """A failure of a user's own test. Reports get only the fields of CheckResult.
 
     Attributes:
-        test: the test as ``FILE::TEST``; "" if a file cannot be imported.
+        test: the test as ``FILE::TEST``, or a note that the run stopped; "" if a file cannot be
+            imported.
         at: the line that failed.
     """
 
@@ -103,7 +105,7 @@ def result_of_test(
 def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
     """Return one result for a test and its teardown, or for its subtests."""
     if later.outcome != "failed":
-        return earlier
+        return later if earlier.outcome == "skipped" else earlier
     # The later message ends with the captured output of both.
     reasons = [earlier.message.partition("\ncaptured ")[0], later.message]
     first = earlier if earlier.outcome == "failed" else later
@@ -128,6 +130,16 @@ def result_of_import(
         at, reason = failures.describe_import(collector.path, error)
     message = _own_message(reason, report, tracebacks)
     return OwnFailure(CheckResult(area_of(collector), "import", "", "failed", message, 0.0), "", at)
+
+
+def result_of_stop(error: BaseException, *, tracebacks: bool) -> CheckResult:
+    """Return the result for an exception that ended the run early."""
+    at, reason = failures.describe_stop(error)
+    lines = (
+        [reason, "".join(traceback.format_exception(error)).rstrip()] if tracebacks else [reason]
+    )
+    result = CheckResult("pytest", "run", "", "failed", clean("\n".join(lines)), 0.0)
+    return OwnFailure(result, "the tests stopped early", at)
 
 
 def _own_message(

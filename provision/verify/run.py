@@ -18,6 +18,7 @@ from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
 from provision.verify.plugin import VerifyPlugin
 from provision.verify.results import SUITE, CheckResult
+from provision.verify.stops import Stops
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -88,9 +89,18 @@ def verify(
         plan=plan,
         inventory=inventory,
     )
-    code = pytest.main(arguments, plugins=[plugin, fixtures])
+    stops = Stops()
+    try:
+        code = pytest.main(arguments, plugins=[plugin, stops, fixtures])
+    except (Exception, SystemExit) as error:  # pytest does not guard the hooks that end a session.
+        if not paths:
+            raise
+        stops.note(error)
     if plugin.interrupted:
         raise KeyboardInterrupt
+    if stops.error:
+        plugin.add_stop(stops.error)
+        code = pytest.ExitCode.TESTS_FAILED if paths else pytest.ExitCode.INTERNAL_ERROR
     if plugin.not_found and not plugin.results:
         test_file, separator, test = plugin.not_found[0].partition("::")
         raise UsageError(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -10,7 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 from provision.access.view import ClusterView, Node
-from provision.cli import main
+from provision.cli import app
 from provision.cluster import verify as operation
 from provision.cluster.status import NodeStatus
 from provision.inventory.sources import load_inventory
@@ -41,10 +43,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
 
     def run_source(source: str, *arguments: str) -> tuple[int, str]:
         Path("tests/test_web.py").write_text(source)
-        try:
-            code = main(["verify", "--no-builtin", *(arguments or ["tests"])])
-        except SystemExit as error:
-            code = error.code
+        code = app.run(["verify", "--no-builtin", *(arguments or ["tests"])])
         return code, "".join(capfd.readouterr())
 
     return run_source
@@ -95,3 +94,36 @@ def test_a(thing):
     assert "(OSError: cannot clean up)" in output and "in the teardown" in output
     assert ("KeyError" in output) == (body != "pass")
     assert output.count("something") == 1
+
+
+@pytest.mark.parametrize(
+    ("file", "source", "reason"),
+    [
+        ("conftest", "sys.exit(0)", "conftest.py:2: SystemExit: 0"),
+        ("conftest", "pytest.exit('why', 0)", "conftest.py:2: Exit: why"),
+        ("conftest", "def pytest_addoption(): 1 / 0", "conftest.py:2: ZeroDivisionError"),
+        ("conftest", "def pytest_configure(): 1 / 0", "conftest.py:2: ZeroDivisionError"),
+        ("conftest", "def pytest_configure(): pytest.exit('why', 0)", "conftest.py:2: Exit: why"),
+        ("conftest", "def pytest_collection_modifyitems(): 1 / 0", "py:2: ZeroDivisionError"),
+        ("conftest", "def pytest_sessionfinish(): sys.exit(0)", "conftest.py:2: SystemExit: 0"),
+        ("conftest", "def pytest_nothing(): pass", "unknown hook 'pytest_nothing'"),
+        ("conftest", "pytest_plugins = ['nothing']", "No module named 'nothing'"),
+        ("test_stop", "pytest_plugins = ['nothing']", "No module named 'nothing'"),
+        ("test_stop", "sys.exit(0)", "test_stop.py:2: SystemExit: 0"),
+        ("test_stop", "def test_a(): sys.exit(0)", "test_stop.py:2: def test_a(): sys.exit(0)"),
+        ("test_stop", "def test_a(): pytest.exit('why', 0)", "test_stop.py:2: Exit: why"),
+    ],
+)
+def test_code_that_ends_the_run_fails_with_its_reason(
+    run: Run, file: str, source: str, reason: str
+) -> None:
+    Path(f"tests/{file}.py").write_text(f"import pytest, sys\n{source}\n")
+    code, output = run(PASSING, "tests", "--json", "report.json")
+    assert code == 2 and reason in output
+    assert not re.search("INTERNALERROR|mainloop|0 checks passed|-k None", output)
+    assert json.loads(Path("report.json").read_text())["failed"] == 1
+
+
+def test_the_junit_report_of_a_stopped_run_has_an_error(run: Run) -> None:
+    run("import pytest\ndef test_a(): pytest.exit('why')\n", "tests", "--junit", "junit.xml")
+    assert 'errors="1"' in Path("junit.xml").read_text()
