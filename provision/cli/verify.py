@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 @click.command("verify")
-@click.argument("paths", nargs=-1, type=click.Path(path_type=Path))
+@click.argument("paths", nargs=-1, type=click.Path())  # pathlib would collapse // in a test's ID.
 @click.option(
     "-k", "keyword", metavar="EXPRESSION", help="Run only matching checks, like pytest's -k."
 )
@@ -60,7 +60,7 @@ if TYPE_CHECKING:
 def command(
     ctx: click.Context,
     /,
-    paths: tuple[Path, ...],
+    paths: tuple[Path | str, ...],
     keyword: str | None,
     junit: Path | None,
     json_report: Path | None,

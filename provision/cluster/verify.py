@@ -42,7 +42,7 @@ def verify(
     keyword: str | None = None,
     junit: Path | None = None,
     json_report: Path | None = None,
-    paths: Sequence[Path] = (),
+    paths: Sequence[Path | str] = (),
     started: Callable[[Mapping[str, int], Sequence[NodeStatus]], None] = lambda sizes, nodes: None,
     report: Callable[[CheckResult], None] = lambda result: None,
     tracebacks: bool = False,

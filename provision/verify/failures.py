@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+import linecache
 import re
 import traceback
 from pathlib import Path
@@ -81,7 +83,7 @@ def describe_test(
     source = ""
     if frames:
         at = Location(shown_path(frames[-1].filename), frames[-1].lineno or 0)
-        source = frames[-1].line or ""
+        source = _statement(frames[-1])
     if isinstance(error, Unreachable):
         return at, str(error)
     if isinstance(error, pytest.fail.Exception):
@@ -95,6 +97,20 @@ def describe_test(
     )
     details = [line for line in details if line.strip() and not _NOISE.search(line)]
     return at, "\n".join([head, *_shortened([f"  {line.strip()}" for line in details])])
+
+
+def _statement(frame: traceback.FrameSummary) -> str:
+    """Return the line of a frame, or its whole statement in one line if it has several."""
+    try:
+        tree = ast.parse("".join(linecache.getlines(frame.filename)))
+    except (SyntaxError, ValueError):  # The file has changed since its import.
+        return frame.line or ""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Assert | ast.Assign | ast.Expr | ast.Raise | ast.Return):
+            lines = range(node.lineno, (node.end_lineno or 0) + 1)
+            if len(lines) > 1 and frame.lineno in lines:
+                return _shortened([ast.unparse(node)])[0]
+    return frame.line or ""
 
 
 _BACKEND = re.compile(r"backend=<[^>]*>, ")

@@ -114,6 +114,7 @@ class VerifyPlugin:
     Attributes:
         interrupted: whether Ctrl-C was pressed.
         not_found: the ``FILE::TEST`` arguments that name no test.
+        skipped_files: the files and folders that are skipped as a whole, with their results.
     """
 
     def __init__(
@@ -145,6 +146,7 @@ class VerifyPlugin:
         self.results: list[CheckResult] = []
         self.interrupted = False
         self.not_found: list[str] = []
+        self.skipped_files: dict[Path, CheckResult] = {}
         self._own_files: set[str] = set()
         self._pending: CheckResult | None = None
         self._warnings: list[str] = []
@@ -222,7 +224,10 @@ class VerifyPlugin:
         """Start all checks in parallel, unless a file cannot be imported."""
         if session.testsfailed:
             return
-        self._started(Counter(map(area_of, session.items)))
+        skipped = self.skipped_files.values()
+        self._started(Counter([*map(area_of, session.items), *(file.area for file in skipped)]))
+        for result in skipped:
+            self._add(result)
         parameters = [getattr(item, "callspec", None) for item in session.items]
         checks = [spec.params.get("check") for spec in parameters if spec]
         self._checks.start(check for check in checks if isinstance(check, Check))
@@ -265,10 +270,16 @@ class VerifyPlugin:
         if isinstance(collector, pytest.Module) and collector.path.parent != SUITE:
             self._own_files.add(str(collector.path))
         report = yield
+        if isinstance(collector, pytest.Directory) and report.outcome != "passed":
+            self._own_files.add(str(collector.path / "conftest.py"))
         if report.outcome == "failed":
             call = getattr(report, "call", None)
             error = call.excinfo.value if call and call.excinfo else None
             self._add(result_of_import(collector, report, tracebacks=self._tracebacks, error=error))
+        elif report.outcome == "skipped":
+            self._warn(collector, f"skipped: {report.longrepr[2].removeprefix('Skipped: ')}")
+            result = CheckResult(area_of(collector), "import", "", "skipped", "", 0.0)
+            self.skipped_files[collector.path] = result
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

@@ -50,7 +50,7 @@ def verify(
     keyword: str | None = None,
     junit: Path | None = None,
     json_report: Path | None = None,
-    paths: Sequence[Path] = (),
+    paths: Sequence[Path | str] = (),
     tracebacks: bool = False,
     ssh_config: Path = Path(os.devnull),
     inventory: Callable[[], Inventory] | None = None,
@@ -101,12 +101,9 @@ def verify(
     if stops.error:
         plugin.add_stop(stops.error)
         code = pytest.ExitCode.TESTS_FAILED if paths else pytest.ExitCode.INTERNAL_ERROR
-    if plugin.not_found and not plugin.results:
-        test_file, separator, test = plugin.not_found[0].partition("::")
-        raise UsageError(
-            f"{shown_path(test_file)} has no test" + (f" '{test}'" if separator else "s"),
-            hint="name a Python file, a folder, FILE::FUNCTION or FILE::CLASS::METHOD",
-        )
+    _require_found(plugin)
+    if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword and plugin.skipped_files:
+        code = pytest.ExitCode.OK
     if code == pytest.ExitCode.NO_TESTS_COLLECTED and not keyword:
         raise UsageError(
             f"there are no tests in {', '.join(map(str, paths))}",
@@ -122,16 +119,8 @@ def verify(
             f"no check matches -k '{keyword}'{note}",
             hint="run `provision verify -v` to list the names of all checks",
         )
-    if code == pytest.ExitCode.USAGE_ERROR and not keyword and os.environ.get("PYTEST_ADDOPTS"):
-        raise UsageError(
-            "pytest refuses its options, which include those in PYTEST_ADDOPTS",
-            hint="unset PYTEST_ADDOPTS for this command",
-        )
     if code == pytest.ExitCode.USAGE_ERROR:
-        raise UsageError(
-            f"pytest cannot run -k {keyword!r} on {', '.join(map(str, paths)) or 'the suite'}",
-            hint="use an expression of pytest, such as 'consul and not dns'",
-        )
+        raise _refusal(keyword, paths)
     if json_report is not None:
         _write_json(json_report, cluster, plugin.results)
     return Verdict(_EXIT_CODES.get(code, 1), plugin.results)
@@ -144,12 +133,46 @@ _EXIT_CODES: dict[int, int] = {
 }
 
 
+def _require_found(plugin: VerifyPlugin) -> None:
+    """Raise UsageError if a path leads to no test, unless a failed import explains it."""
+    has_failed = any(result.outcome == "failed" for result in plugin.results)
+    if plugin.not_found and not has_failed:
+        test_file, separator, test = plugin.not_found[0].partition("::")
+        if any(map(Path(test_file).is_relative_to, plugin.skipped_files)):
+            raise UsageError(
+                f"cannot select tests of {shown_path(test_file)}, because the file is skipped",
+                hint="remove the reason in the warning above, or leave out the file",
+            )
+        raise UsageError(
+            f"{shown_path(test_file)} has no test" + (f" '{test}'" if separator else "s"),
+            hint="name a Python file, a folder, FILE::FUNCTION or FILE::CLASS::METHOD",
+        )
+
+
+def _refusal(keyword: str | None, paths: Sequence[Path | str]) -> UsageError:
+    """Return the error for a usage error of pytest, which has printed its own message."""
+    tests = ", ".join(map(str, paths)) or "the suite"
+    if keyword:
+        return UsageError(
+            f"pytest cannot run -k {keyword!r} on {tests}",
+            hint="use an expression of pytest, such as 'consul and not dns'",
+        )
+    if os.environ.get("PYTEST_ADDOPTS"):
+        return UsageError(
+            "pytest refuses its options, which include those in PYTEST_ADDOPTS",
+            hint="unset PYTEST_ADDOPTS for this command",
+        )
+    return UsageError(
+        f"pytest refuses to run {tests}", hint="correct the error that pytest has printed above"
+    )
+
+
 def _arguments(
     cluster: str,
     areas: Sequence[str],
     keyword: str | None,
     junit: Path | None,
-    paths: Sequence[Path],
+    paths: Sequence[Path | str],
 ) -> list[str]:
     arguments = [
         *(str(SUITE / f"test_{area}.py") for area in areas),
@@ -173,7 +196,7 @@ def _arguments(
     return arguments
 
 
-def _test_argument(path: Path) -> str:
+def _test_argument(path: Path | str) -> str:
     """Return a path or ``FILE::TEST`` for pytest. Raises UsageError if the file is missing."""
     file, separator, test = str(path).partition("::")
     if not Path(file).exists():

@@ -127,3 +127,39 @@ def test_code_that_ends_the_run_fails_with_its_reason(
 def test_the_junit_report_of_a_stopped_run_has_an_error(run: Run) -> None:
     run("import pytest\ndef test_a(): pytest.exit('why')\n", "tests", "--junit", "junit.xml")
     assert 'errors="1"' in Path("junit.xml").read_text()
+
+
+def test_a_test_with_a_url_in_its_id_can_be_selected(run: Run) -> None:
+    source = """
+import pytest
+@pytest.mark.parametrize("url", ["http://a/", "http://b/"])
+def test_a(url): assert url == "http://a/"
+"""
+    code, output = run(source, "tests/test_web.py::test_a[http://a/]")
+    assert code == 0 and output.endswith("1 check passed\n")
+
+
+@pytest.mark.parametrize("file", ["test_web.py", "conftest.py"])
+def test_a_skipped_file_is_reported_with_its_reason(run: Run, file: str) -> None:
+    skip = "import pytest\npytest.importorskip('nothing')\n"
+    Path("tests", file).write_text(skip)
+    source = skip + PASSING if file == "test_web.py" else PASSING
+    code, output = run(source)
+    assert code == 0 and "0 checks passed, 1 skipped\n" in output
+    assert "skipped: could not import 'nothing'" in output
+    code, output = run(source, "tests/test_web.py::test_a")
+    assert code != 0 and "the file is skipped" in output and "could not import 'nothing'" in output
+
+
+def test_a_usage_error_of_a_hook_is_not_blamed_on_a_keyword(run: Run) -> None:
+    hook = "import pytest\ndef pytest_configure(): raise pytest.UsageError('set URL')\n"
+    Path("tests/conftest.py").write_text(hook)
+    code, output = run(PASSING)
+    assert code != 0 and "set URL" in output and "pytest refuses to run tests" in output
+
+
+def test_an_assert_of_several_lines_is_shown_whole(run: Run) -> None:
+    _, output = run(
+        "def test_a():\n    port = 1\n    assert (\n        port\n        == 2\n    )\n"
+    )
+    assert "tests/test_web.py:3: assert port == 2 (assert 1 == 2)" in output
