@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
@@ -15,7 +17,7 @@ from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.output import steps
-from provision.terminal import quantity
+from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cluster.status import NodeStatus
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
 
 
 @click.command("verify")
-@click.argument("paths", nargs=-1, type=click.Path(path_type=Path))
+@click.argument("paths", nargs=-1, type=click.Path())  # pathlib would collapse // in a test's ID.
 @click.option(
     "-k", "keyword", metavar="EXPRESSION", help="Run only matching checks, like pytest's -k."
 )
@@ -44,18 +46,27 @@ if TYPE_CHECKING:
     help="Test the network between all pairs of nodes, instead of three peers per node.",
 )
 @click.option("--no-builtin", is_flag=True, help="Run only your own tests in PATHS.")
+@click.option(
+    "--group",
+    "groups",
+    multiple=True,
+    hidden=True,
+    metavar="NAME",
+    help="Add all nodes to a group for this run. Repeatable.",
+)
 @html_option
 @common_options
 @click.pass_context
 def command(
     ctx: click.Context,
     /,
-    paths: tuple[Path, ...],
+    paths: tuple[Path | str, ...],
     keyword: str | None,
     junit: Path | None,
     json_report: Path | None,
     all_pairs: bool = False,
     no_builtin: bool = False,
+    groups: tuple[str, ...] = (),
 ) -> int:
     """Check that the cluster works.
 
@@ -86,6 +97,7 @@ def command(
             tracebacks=common.verbosity >= 3,
             all_pairs=all_pairs,
             builtin=builtin,
+            groups=groups,
         )
         report.end()
     if common.record:
@@ -94,7 +106,7 @@ def command(
         common.record.checks += [CheckRecord(**asdict(result)) for result in verdict.results]
     failed_checks = {f"{r.area}.{r.name}" for r in verdict.results if r.outcome == "failed"}
     for line in report.explanations.lines(condense=not common.verbosity):
-        click.secho(line, fg="red")
+        click.secho(_as_text(line), fg="red")
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
@@ -179,7 +191,7 @@ class _AreaReport:
     def _show_failure(self, area: str, lines: Sequence[str]) -> None:
         from provision.report.narration import Line
 
-        for number, line in enumerate(map(self._with_cluster, lines)):
+        for number, line in enumerate(_as_text(self._with_cluster(line)) for line in lines):
             styled = Line(f"      {line}") if number else Line(f"FAIL  {line}", "failed")
             self._phases[area].write([styled])
 
@@ -211,8 +223,19 @@ class _AreaReport:
             named = text if text.startswith((f"{node} ", f"{node}: ")) else f"{node}: {text}"
             self._show_failure(area, grouping.with_others(named, others).splitlines())
         if not phase.ended:
-            phase.result = _summary(results)
-            phase.end(failed=any(result.outcome == "failed" for result in results))
+            size = self._sizes.get(area, 0)
+            is_cut_short = len(results) < size
+            stopped = f"stopped after {len(results)} of {quantity(size, 'check')}"
+            phase.result = stopped if is_cut_short else _summary(results)
+            phase.end(failed=is_cut_short or any(result.outcome == "failed" for result in results))
+
+
+def _as_text(line: str) -> str:
+    """Keep GitHub Actions from running a line of a node's output as a workflow command."""
+    if not os.environ.get("GITHUB_ACTIONS"):
+        return line
+    # The runner accepts `::NAME` after leading spaces, and `##[NAME]` anywhere in a line.
+    return re.sub(r"(?m)^(\s*):(?=:.*::)", r"\1: ", clean(line)).replace("##[", "## [")
 
 
 def _summary(results: Iterable[CheckResult]) -> str:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import ast
+import linecache
 import re
 import traceback
 from pathlib import Path
@@ -40,6 +42,25 @@ def describe_import(file: Path, error: BaseException) -> tuple[Location, str]:
     return at, f"{at}: {reason}\n  {source.strip()}".rstrip()
 
 
+def describe_stop(error: BaseException) -> tuple[Location, str]:
+    """Return the user's line that ended the run, if there is one, and the reason."""
+    if type(error).__name__ == "PluginImportFailure" and error.__cause__:
+        error = error.__cause__
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        file = Path(frame.filename)
+        if file.is_file() and not any(map(file.is_relative_to, _LIBRARIES)):
+            at = Location(shown_path(file), frame.lineno or 0)
+            return at, f"{at}: {_exception_text(error)}\n  {frame.line}"
+    return Location("."), _exception_text(error)
+
+
+_LIBRARIES = (
+    Path(__file__).parents[1],
+    Path(traceback.__file__).parent,
+    Path(pytest.__file__).parents[1],
+)
+"""The folders of provision, the standard library and the installed packages."""
+
 _EXPLAINED = (pytest.fail.Exception, pytest.Collector.CollectError)
 """Errors whose text is complete without the name of their class."""
 
@@ -62,7 +83,7 @@ def describe_test(
     source = ""
     if frames:
         at = Location(shown_path(frames[-1].filename), frames[-1].lineno or 0)
-        source = frames[-1].line or ""
+        source = _statement(frames[-1])
     if isinstance(error, Unreachable):
         return at, str(error)
     if isinstance(error, pytest.fail.Exception):
@@ -76,6 +97,20 @@ def describe_test(
     )
     details = [line for line in details if line.strip() and not _NOISE.search(line)]
     return at, "\n".join([head, *_shortened([f"  {line.strip()}" for line in details])])
+
+
+def _statement(frame: traceback.FrameSummary) -> str:
+    """Return the line of a frame, or its whole statement in one line if it has several."""
+    try:
+        tree = ast.parse("".join(linecache.getlines(frame.filename)))
+    except (SyntaxError, ValueError):  # The file has changed since its import.
+        return frame.line or ""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Assert | ast.Assign | ast.Expr | ast.Raise | ast.Return):
+            lines = range(node.lineno, (node.end_lineno or 0) + 1)
+            if len(lines) > 1 and frame.lineno in lines:
+                return _shortened([ast.unparse(node)])[0]
+    return frame.line or ""
 
 
 _BACKEND = re.compile(r"backend=<[^>]*>, ")

@@ -6,23 +6,35 @@ import os
 import re
 import sys
 from collections import Counter
-from collections.abc import Callable, Collection, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import Future
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from testinfra.host import Host
 
 from provision.access.view import ClusterView, Finding
 from provision.deprecation import warn
 from provision.errors import ProvisionError
+from provision.terminal import clean
 from provision.verify.backend import NodeBackend
 from provision.verify.checks.base import Check
 from provision.verify.deprecated import OLD_TEST_NAMES, Ahead, CompatibleView, Plan
-from provision.verify.hosts import NodeInventory
+from provision.verify.failures import shown_path
+from provision.verify.hosts import NodeInventory, explain_comparison
+from provision.verify.modules import NodeHost
 from provision.verify.parallel import ParallelChecks, host_of, run_node_tests
-from provision.verify.results import SUITE, CheckResult, area_of, result_of_import, result_of_test
+from provision.verify.results import (
+    SUITE,
+    CheckResult,
+    area_of,
+    result_of_import,
+    result_of_stop,
+    result_of_test,
+    with_teardown,
+)
+from provision.verify.stops import forget_modules
 
 if TYPE_CHECKING:
     from provision.inventory import Inventory
@@ -72,15 +84,14 @@ def _testinfra_host(host: Any) -> Any:
     return host
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_assertrepr_compare(op: str, left: object, right: object) -> list[str] | None:
+    """Replace pytest's comparison of a node's variables, which would show secrets."""
+    return explain_comparison(op, left, right)
+
+
 def _is_substitute(item: pytest.Item) -> bool:
     return item.path.parent == SUITE and item.name == "test_formed"
-
-
-def _forget_modules(files: Collection[str]) -> None:
-    """Make the next import of these files execute them again."""
-    for name, module in list(sys.modules.items()):
-        if getattr(module, "__dict__", {}).get("__file__") in files:
-            del sys.modules[name]
 
 
 def _show_deprecations(report: pytest.TestReport | pytest.CollectReport) -> None:
@@ -103,6 +114,7 @@ class VerifyPlugin:
     Attributes:
         interrupted: whether Ctrl-C was pressed.
         not_found: the ``FILE::TEST`` arguments that name no test.
+        skipped_files: the files and folders that are skipped as a whole, with their results.
     """
 
     def __init__(
@@ -124,30 +136,20 @@ class VerifyPlugin:
         self._report = report
         self._tracebacks = tracebacks
         self._inventory = NodeInventory([node.name for node in view.nodes], inventory)
-        self._hosts: dict[str, Host] = {}
-        for node in view.nodes:
-            host = Host(
+        self._hosts = {
+            node.name: NodeHost(
                 NodeBackend(node.name, view, self._plan.ssh_config, self._inventory.variables)
             )
-            host.backend.set_host(host)
-            self._hosts[node.name] = host
+            for node in view.nodes
+        }
         self._node_tests: dict[pytest.Item, Future[None]] = {}
         self.results: list[CheckResult] = []
         self.interrupted = False
         self.not_found: list[str] = []
+        self.skipped_files: dict[Path, CheckResult] = {}
         self._own_files: set[str] = set()
-
-    @pytest.hookimpl(wrapper=True, trylast=True)
-    def pytest_load_initial_conftests(self) -> Generator[None, Any, Any]:
-        """Leave a broken conftest.py to the collection, which reports it like a test file."""
-        try:
-            return (yield)
-        except Exception as error:
-            if type(error).__name__ != "ConftestImportFailure":  # pytest does not export it.
-                raise
-            # Otherwise, the next import would succeed with the half-executed module.
-            _forget_modules({str(getattr(error, "path", ""))})
-            return []
+        self._pending: CheckResult | None = None
+        self._warnings: list[str] = []
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection(self) -> Generator[None, Any, Any]:
@@ -175,22 +177,35 @@ class VerifyPlugin:
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         if "host" in metafunc.fixturenames:
-            names = self._nodes_of(metafunc.module)
+            names = self._nodes_of(metafunc)
             hosts = [self._hosts[name] for name in names]
             metafunc.parametrize("host", hosts, ids=names, indirect=True, scope="module")
         if metafunc.definition.path.parent == SUITE and "check" in metafunc.fixturenames:
             checks = metafunc.module.cluster_checks(self._view)
             metafunc.parametrize("check", checks, ids=[check.name for check in checks])
 
-    def _nodes_of(self, module: object) -> list[str]:
+    def _nodes_of(self, metafunc: pytest.Metafunc) -> list[str]:
         """Return the nodes on which the tests of a file run."""
-        selection = getattr(module, "testinfra_hosts", None)
+        selection = getattr(metafunc.module, "testinfra_hosts", None)
+        if selection is None:
+            return list(self._hosts)
         try:
-            return list(self._hosts) if selection is None else self._inventory.select(selection)
+            return self._inventory.select(selection, partial(self._warn, metafunc.definition))
         except ProvisionError as error:
             hint = f"; {error.hint}" if error.hint else ""
-            reason = f"testinfra_hosts is invalid: {error.message}{hint}"
+            reason = f"cannot read the inventory for testinfra_hosts: {error.message}{hint}"
         pytest.fail(reason, pytrace=False)
+
+    def _warn(self, node: pytest.Item | pytest.Collector, text: str) -> None:
+        """Warn once about a file, after the collection or in pytest's own summary."""
+        line = clean(f"warning: {shown_path(node.path)}: {text}\n")
+        if line not in self._warnings:
+            self._warnings.append(line)
+            if node.config.pluginmanager.has_plugin("warnings"):
+                node.warn(pytest.PytestWarning(text))
+
+    def pytest_collection_finish(self) -> None:
+        sys.stderr.writelines(self._warnings)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None, Any, Any]:
@@ -209,7 +224,10 @@ class VerifyPlugin:
         """Start all checks in parallel, unless a file cannot be imported."""
         if session.testsfailed:
             return
-        self._started(Counter(map(area_of, session.items)))
+        skipped = self.skipped_files.values()
+        self._started(Counter([*map(area_of, session.items), *(file.area for file in skipped)]))
+        for result in skipped:
+            self._add(result)
         parameters = [getattr(item, "callspec", None) for item in session.items]
         checks = [spec.params.get("check") for spec in parameters if spec]
         self._checks.start(check for check in checks if isinstance(check, Check))
@@ -239,19 +257,29 @@ class VerifyPlugin:
         report = yield
         if report.when == "call" or report.outcome != "passed":
             error = call.excinfo.value if call.excinfo else None
-            self._add(result_of_test(item, report, tracebacks=self._tracebacks, error=error))
+            result = result_of_test(item, report, tracebacks=self._tracebacks, error=error)
+            self._pending = with_teardown(self._pending, result) if self._pending else result
+        # A test has one result, as announced to ``started``, so it must wait for the teardown.
+        if report.when == "teardown":
+            self._add_pending()
         return report
 
     # With tryfirst, pytest has stopped capturing the output when the result is printed.
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, Any, Any]:
-        report = yield
         if isinstance(collector, pytest.Module) and collector.path.parent != SUITE:
             self._own_files.add(str(collector.path))
+        report = yield
+        if isinstance(collector, pytest.Directory) and report.outcome != "passed":
+            self._own_files.add(str(collector.path / "conftest.py"))
         if report.outcome == "failed":
             call = getattr(report, "call", None)
             error = call.excinfo.value if call and call.excinfo else None
             self._add(result_of_import(collector, report, tracebacks=self._tracebacks, error=error))
+        elif report.outcome == "skipped":
+            self._warn(collector, f"skipped: {report.longrepr[2].removeprefix('Skipped: ')}")
+            result = CheckResult(area_of(collector), "import", "", "skipped", "", 0.0)
+            self.skipped_files[collector.path] = result
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -260,6 +288,16 @@ class VerifyPlugin:
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         _show_deprecations(report)
+
+    def add_stop(self, error: BaseException) -> None:
+        """Report the exception that ended the run early as a failed check."""
+        self._add_pending()
+        self._add(result_of_stop(error, tracebacks=self._tracebacks))
+
+    def _add_pending(self) -> None:
+        result, self._pending = self._pending, None
+        if result:
+            self._add(result)
 
     def _add(self, result: CheckResult) -> None:
         self.results.append(result)
@@ -271,5 +309,6 @@ class VerifyPlugin:
 
     def pytest_sessionfinish(self) -> None:
         self._checks.stop(CLEANUP_TIMEOUT)
+        self._add_pending()
         # A program may verify again, after the user has edited the tests.
-        _forget_modules(self._own_files)
+        forget_modules(self._own_files)
