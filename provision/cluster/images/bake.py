@@ -26,7 +26,7 @@ from typing import Any
 
 from provision.cluster import docker_tls, versions
 from provision.cluster.cluster import Cluster
-from provision.cluster.creation import create_missing, prepare
+from provision.cluster.creation import create_missing, prepare, wait_for_interrupted_machines
 from provision.cluster.declaration import MIN_MEMORY
 from provision.cluster.down import down
 from provision.cluster.playbooks import PlaybookFailed, run_playbooks
@@ -238,6 +238,7 @@ def bake(
                 progress("", f"saving the result as {image}")
                 baked_image.commit(engine, container, image, base, contents)
         finally:
+            wait_for_interrupted_machines()
             remove_abandoned(workspace)
             lock.unlink(missing_ok=True)
         baked_image.remove_unused(engine)
