@@ -56,7 +56,7 @@ from provision.terminal import clean
 @click.option(
     "--tests",
     multiple=True,
-    type=click.Path(path_type=Path),
+    type=click.Path(),
     metavar="PATH",
     help="File or folder with tests. Repeatable. [default: tests/ of the role or the project]",
 )
@@ -89,7 +89,7 @@ def command(
     groups: tuple[str, ...],
     runner: str,
     no_idempotence: bool,
-    tests: tuple[Path, ...],
+    tests: tuple[str, ...],
     no_tests: bool,
     keep_on_failure: bool,
     on: str | None,

@@ -141,14 +141,14 @@ def write_playbook(role: Path, folder: Path) -> Path:
     return playbook
 
 
-def find_tests(subject: Path | None, given: Sequence[Path]) -> list[Path]:
+def find_tests(subject: Path | None, given: Sequence[str]) -> Sequence[Path | str]:
     """Return the given tests, or else the folder tests/ of the role or the project.
 
     Raises:
         UsageError: a given path contains no tests.
     """
     for path in given:
-        if not (Path(str(path).partition("::")[0]).is_file() or _has_tests(path)):
+        if not (Path(path.partition("::")[0]).is_file() or _has_tests(Path(path))):
             raise UsageError(
                 f"there are no tests in {path}",
                 hint="name a Python file, or a folder with files such as test_web.py",
@@ -157,7 +157,7 @@ def find_tests(subject: Path | None, given: Sequence[Path]) -> list[Path]:
         parents = [Path()]
     else:
         parents = [subject] if subject.is_dir() else [subject.parent, Path()]
-    return list(given) or [path / "tests" for path in parents if _has_tests(path / "tests")][:1]
+    return given or [path / "tests" for path in parents if _has_tests(path / "tests")][:1]
 
 
 def _has_tests(folder: Path) -> bool:

@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext, redirect_stdout
+from contextlib import redirect_stdout
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Protocol
@@ -24,6 +24,7 @@ from provision.cli import play
 from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.context import Settings
 from provision.errors import EXIT_ABORTED, UsageError
+from provision.inventory.vault import Vault
 from provision.report.record import Outcome, PlayRecord, Recorder, TaskRecord
 from provision.runner.events import Status
 
@@ -121,10 +122,10 @@ class AnsibleRunner:
         return code
 
     def _run(self, arguments: Sequence[str], variables: Mapping[str, str], **streams: Any) -> int:
-        vault = self.common.passwords.vault
+        vault = self.common.passwords.vault or Vault({})
         color = {"ANSIBLE_NOCOLOR": "1"} if self.common.color is False else {}
         sys.stdout.flush()
-        with vault.as_files() if vault else nullcontext({}) as files:
+        with vault.as_files() as files:
             vault_ids = [f"--vault-id={name}@/dev/fd/{file}" for name, file in files.items()]
             with subprocess.Popen(
                 [ANSIBLE, *vault_ids, *arguments],

@@ -62,7 +62,7 @@ class Trial:
     has_inventory: bool
     up_options: Mapping[str, Any]
     groups: Sequence[str]
-    tests: Sequence[Path]
+    tests: Sequence[Path | str]
     runs_twice: bool
     needs_nodes: bool
     reports: Path
@@ -242,6 +242,7 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
         return []
     _announce(f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}")
     options = [f"--junit={trial.reports / 'verify.xml'}"]
+    options += [f"--group={group}" for group in trial.groups]
     if trial.is_plain:
         options.append("--no-builtin")
     code = invoke(trial.common, verify.command, [*options, "--", *map(str, trial.tests)])

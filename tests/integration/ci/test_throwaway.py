@@ -96,9 +96,12 @@ def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed(monkeypatch) ->
         write("password", "swordfish")
         write("secret.yml", Vault({"default": "swordfish"}).encrypt("text: hello"))
         write("site.yml", FOR_ANSIBLE)
+        write("tests/test_site.py", f'testinfra_hosts = ["web"]\n{TEST}')
         again = ("--on", kept, "--plain", "--runner", "ansible-playbook", "--group", "web")
         vault = ("-e", "@secret.yml", "--vault-password-file", "password")
-        output = provision("test", "site.yml", *again, *vault, "--tests", "web/tests", expect=3)
+        output = provision("test", "site.yml", *again, *vault, expect=3)
+        assert "1 check passed" in output
+        assert "warning" not in output
         assert f"Always (site.yml:5) on {kept}-node-1" in output
         assert [len(failures(name)) for name in ("play", "idempotence", "verify")] == [0, 1, 0]
     finally:
