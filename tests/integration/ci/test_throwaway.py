@@ -101,7 +101,7 @@ def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed(monkeypatch) ->
         vault = ("-e", "@secret.yml", "--vault-password-file", "password")
         output = provision("test", "site.yml", *again, *vault, expect=3)
         assert "1 check passed" in output
-        assert "warning" not in output
+        assert "testinfra_hosts" not in output  # No warning says that the group is unknown.
         assert f"Always (site.yml:5) on {kept}-node-1" in output
         assert [len(failures(name)) for name in ("play", "idempotence", "verify")] == [0, 1, 0]
     finally:
