@@ -1,10 +1,11 @@
-"""provision status: show the nodes, the failed checks, and the commands that repair them."""
+"""provision status: show the nodes, the services, the failed checks, and how to repair them."""
 
 from __future__ import annotations
 
 import json
 import time
 from collections import Counter
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -12,12 +13,13 @@ import click
 from provision import grouping
 from provision.cli.context import common_options, settings
 from provision.cli.deprecated.json_keys import with_old_keys
-from provision.cli.output import heading, node_table, paragraph, steps
+from provision.cli.output import heading, node_table, paragraph, steps, table
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cli.context import Settings
     from provision.cluster.status import Status
+    from provision.verify.checks.published import Service
 
 _REFRESH_INTERVAL = 2.0
 """Seconds between two updates with --watch."""
@@ -29,11 +31,12 @@ _REFRESH_INTERVAL = 2.0
 @common_options
 @click.pass_context
 def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
-    """Show the cluster's nodes and their health.
+    """Show the cluster's nodes, its services, and their health.
 
-    The exit code is 0 if every machine runs and every check passes, otherwise 2. If a command can
-    repair the cluster, the last line shows that command. -v lists all nodes and all checks,
-    including those that fail because a node is stopped or new.
+    The exit code is 0 if every machine runs and every check passes, otherwise 2. A published TCP
+    port that accepts no connections is a failure. If a command can repair the cluster, the last
+    line shows that command. -v lists all nodes and all checks, including those that fail because a
+    node is stopped or new.
     """
     from provision.cluster.status import status
 
@@ -74,6 +77,9 @@ def _show(status: Status, options: Settings) -> None:
         failed={node.name for node in status.nodes if node.faults},
     )
     click.echo()
+    if status.services:
+        table(("SERVICE", "TASKS", "IMAGE", "PORTS"), list(map(_service_row, status.services)))
+        click.echo()
     _show_checks(status, options)
     if status.certificates:
         paragraph(f"first to expire: {status.certificates[0]}")
@@ -90,6 +96,14 @@ def _show(status: Status, options: Settings) -> None:
     if status.cluster.has_consul:
         commands.append(("provision consul ui", "open Consul's web interface"))
     steps(commands)
+
+
+def _service_row(service: Service) -> tuple[str, ...]:
+    tasks = f"{service.running}/{service.desired}"
+    if service.mode.endswith("job") and not service.desired:
+        tasks = f"{service.completed} completed"
+    ports = ", ".join(f"{port} (dead)" if port.closed_on else str(port) for port in service.ports)
+    return service.name, tasks, service.image.partition("@")[0], ports or "-"
 
 
 def _show_checks(status: Status, options: Settings) -> None:
@@ -131,6 +145,7 @@ def _document(status: Status) -> dict[str, Any]:
         "nodes": [
             {field: getattr(node, field) for field in node.__slots__} for node in status.nodes
         ],
+        "services": None if status.services is None else list(map(asdict, status.services)),
         "certificates": [
             {"what": expiry.subject, "days": int(expiry.days), "misses": expiry.misses}
             for expiry in status.certificates

@@ -10,20 +10,21 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from provision import grouping
 from provision.access.agent_nodes import UnreachableNodes
-from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls, docker_tls, versions
 from provision.cluster.cluster import Cluster
+from provision.cluster.node_faults import MISSING, SILENT, Explanations, Fault, NodeStatus
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
-from provision.terminal import clean, quantity
+from provision.terminal import clean
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, consul_api, network, overlay, services, swarm
+from provision.verify.checks import consul, consul_api, network, overlay, published, services, swarm
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks import versions as version_checks
 from provision.verify.checks.base import Check
@@ -34,144 +35,12 @@ from provision.verify.checks.formation import (
     not_formed,
 )
 
-MISSING, SILENT = "not installed", "no answer"
-"""Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` when the version is unknown."""
+__all__ = [
+    "MISSING", "SILENT", "CheckStatus", "Explanations", "Fault", "NodeStatus", "Status",
+    "ask_nodes", "node_rows", "note_stopped", "repair", "status",
+]  # fmt: skip
 
 CHECKS_AT_ONCE = 8
-
-_AFTER_ELECTION = 'Node moved to "unknown" state due to leadership change'
-"""Docker's message for each node that has not yet reported to a new leader."""
-
-
-class Fault(NamedTuple):
-    """A fault of a node that makes all checks of some areas fail.
-
-    Parameters:
-        problem: a description that follows the node's name, such as "is stopped".
-        areas: the areas of the checks; empty for all.
-        is_lasting: whether the fault stays until somebody repairs it.
-    """
-
-    node: str
-    problem: str
-    areas: tuple[str, ...] = ()
-    is_lasting: bool = True
-
-
-@dataclass(frozen=True, slots=True)
-class NodeStatus:
-    """The status of one node. Unknown values are "-".
-
-    Parameters:
-        state: the machine's state according to its driver.
-        system: distribution and version.
-        docker, consul: the version, MISSING or SILENT.
-        problem: the reason why the node cannot be reached; "" if it can.
-        unformed: the parts of the whole cluster that are declared, but were never formed.
-    """
-
-    name: str
-    address: str
-    state: str
-    roles: str
-    system: str = "-"
-    docker: str = "-"
-    swarm: str = "-"
-    consul: str = "-"
-    problem: str = ""
-    unformed: tuple[str, ...] = ()
-
-    @property
-    def faults(self) -> list[Fault]:
-        """Return the faults that make checks fail on this node."""
-        if self.state != "running":
-            state = "does not exist" if self.state == "absent" else f"is {self.state}"
-            return [Fault(self.name, state)]
-        if self.problem:  # The node may be booting.
-            return [Fault(self.name, f"cannot be reached ({self.problem})", is_lasting=False)]
-        programs = {"Docker": self.docker, "Consul": self.consul}
-        if missing := [name for name, version in programs.items() if version == MISSING]:
-            areas = ("docker",) if self.docker == MISSING else ()
-            problem = f"lacks {' and '.join(missing)}"
-            return [Fault(self.name, problem, (*areas, "consul", "swarm"))]
-        if self.is_new:
-            declared_parts = ("swarm",) if self.consul == "-" else ("consul", "swarm")
-            parts = tuple(part for part in declared_parts if part not in self.unformed)
-            return [Fault(self.name, "has not joined the cluster yet", parts)] if parts else []
-        faults = []
-        if self.docker == SILENT:
-            fault = Fault(self.name, "gets no answer from Docker", ("docker", "swarm"))
-            faults.append(fault._replace(is_lasting=False))
-        if self.swarm == "locked":
-            faults.append(Fault(self.name, "is a locked manager", ("swarm",)))
-        if self.consul == SILENT and "consul" not in self.unformed:
-            fault = Fault(self.name, "gets no answer from Consul", ("consul",))
-            faults.append(fault._replace(is_lasting=False))
-        return faults
-
-    @property
-    def is_new(self) -> bool:
-        """Return whether the node has not joined the cluster yet."""
-        return self.swarm == "inactive" and self.consul in (SILENT, "-")
-
-
-class Explanations:
-    """Summarize the findings of checks.
-
-    A fault of one node makes many checks fail. It is reported once instead of once per check.
-    """
-
-    def __init__(self, nodes: Sequence[NodeStatus]) -> None:
-        self._nodes = [node.name for node in nodes]
-        self._counts = {fault: 0 for node in nodes for fault in node.faults}
-        self._managers = {node.name for node in nodes if node.roles.startswith("manager")}
-        self._shown: set[str] = set()
-
-    def faults(self, area: str, subject: str) -> list[Fault]:
-        """Return the faults that explain a finding about a node or the cluster.
-
-        Parameters:
-            area: the area of the check, such as ``consul``.
-        """
-        faults = [fault for fault in self._counts if not fault.areas or area in fault.areas]
-        if subject == CLUSTER:
-            return faults if {fault.node for fault in faults} == set(self._nodes) else []
-        return [fault for fault in faults if fault.node == subject]
-
-    def unexplained(self, area: str, findings: Iterable[str]) -> list[str]:
-        """Return the findings of a failed check that are neither explained nor repeated."""
-        lines, causes = [], set()
-        for line in findings:
-            subjects = (name for name in (*self._nodes, CLUSTER) if line.startswith(f"{name} "))
-            subject = next(subjects, "")
-            faults = self.faults(area, subject)
-            if not faults and _AFTER_ELECTION in line:  # The loss of the leader affects all nodes.
-                faults = [fault for name in self._managers for fault in self.faults(area, name)]
-            if faults:
-                causes.update(faults)
-            elif not subject or line not in self._shown:
-                lines.append(line)
-                self._shown.add(line)
-        for fault in causes:
-            self._counts[fault] += 1
-        return lines
-
-    def lines(self, *, condense: bool = False) -> list[str]:
-        """Return a line for each fault, with the number of checks that it explains.
-
-        Faults of whole machines come first, because they may cause the others.
-
-        Parameters:
-            condense: return a fault that many nodes have only once.
-        """
-        lines = [
-            clean(
-                f"{fault.node} {fault.problem}"
-                + (f"; {quantity(count, 'check')} could not run there" if count else "")
-            )
-            for fault, count in sorted(self._counts.items(), key=lambda item: bool(item[0].areas))
-        ]
-        return grouping.condensed(lines) if condense else lines
 
 
 def repair(
@@ -232,6 +101,7 @@ def _is_repairable(check: str) -> bool:
             *overlay.CHECKS,
             *network.CHECKS,
             *version_checks.CHECKS,
+            published.ports,
             tls_checks.renewal,
         )
     ]
@@ -253,6 +123,7 @@ class Status:
         certificates: the cluster's certificates, sorted by expiration date.
         origin: the source of an imported cluster; None if this workspace created the cluster.
         warnings: problems that do not make the cluster unhealthy.
+        services: the users' services; None if no manager lists them.
     """
 
     cluster: Cluster
@@ -261,6 +132,7 @@ class Status:
     certificates: Sequence[docker_tls.Expiry]
     origin: Origin | None = None
     warnings: Sequence[str] = ()
+    services: Sequence[published.Service] | None = None
 
     @property
     def healthy(self) -> bool:
@@ -298,6 +170,7 @@ def status(workspace: Path, name: str) -> Status:
     # Never retry, so that `status` connects to each node only once.
     unreachable = note_stopped(rows, UnreachableNodes(retry=math.inf))
     checks: Sequence[CheckStatus] = ()
+    listed_services = None
     with ExitStack() as stack:
         view = cluster.view(
             stack.enter_context(SessionPool()),
@@ -313,9 +186,11 @@ def status(workspace: Path, name: str) -> Status:
                 *swarm.CHECKS,
                 *services.CHECKS,
             )
+            listing = pool.submit(_list_services, view)
             results = pool.map(lambda check: _check(view, check), all_checks)
             rows = ask_nodes(view, rows)
-            checks = _without_unformed(list(results), rows[0].unformed)
+            listed_services, port_checks = listing.result()
+            checks = _without_unformed([*results, *port_checks], rows[0].unformed)
             needs_repair = any(check.findings and _is_repairable(check.name) for check in checks)
             declared = replace(view, variables=partial(declared_variables, cluster))
             if needs_repair and (causes := network.find_blocked(declared)):
@@ -324,9 +199,18 @@ def status(workspace: Path, name: str) -> Status:
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
-    return Status(
-        cluster, rows, checks, certificates, origins.read(cluster.store), versions.warnings(cluster)
-    )
+    origin, warnings = origins.read(cluster.store), versions.warnings(cluster)
+    return Status(cluster, rows, checks, certificates, origin, warnings, listed_services)
+
+
+def _list_services(view: ClusterView) -> tuple[list[published.Service] | None, list[CheckStatus]]:
+    """Return the services and the check of their ports, from one attempt to connect."""
+    try:
+        listed = published.list_services(view)
+    except NoAnswer:
+        return None, []  # The check of the replicas asks the same manager, and reports this.
+    findings = list(published.dead_ports(listed))
+    return listed, [CheckStatus(published.ports.name, published.ports.description, findings)]
 
 
 def _without_unformed(checks: Sequence[CheckStatus], unformed: Sequence[str]) -> list[CheckStatus]:

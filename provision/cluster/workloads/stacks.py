@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import copy
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from provision.access.view import ClusterView, Finding, Node
+from provision.access.swarm import node_name
+from provision.access.view import ClusterView
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -26,6 +27,7 @@ from provision.errors import DataError, Location, TaskFailed
 from provision.text_files import decode, read_bytes
 from provision.transport.pool import SessionPool
 from provision.verify.checks.network import MTU_OPTION
+from provision.verify.checks.published import accepting_ports, closed_port_hint, is_serving
 from provision.waiting import attempts
 
 STDIN = "-"
@@ -35,11 +37,6 @@ REMOVAL_TIMEOUT = 120
 
 PORT_TIMEOUT = 15.0
 """Seconds to wait for a program to listen on its port after its container has started."""
-
-# Prints the ports of the node's own address that accept connections.
-_PORT_CHECK_SCRIPT = """for port in "$@"; do
-  timeout 2 bash -c "</dev/tcp/$0/$port" 2>/dev/null && echo "$port"
-done; true"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +105,25 @@ def deploy(
     except ModuleFailed as failure:
         raise TaskFailed(failure.message, hint=_hint(engine, failure, stack.name)) from None
     if not (options.check or options.detach):
-        with SessionPool() as sessions:
-            services = engine.get("/services", {"filters": {"label": [_label(stack.name)]}})
-            require_open_ports(cluster.view(sessions), services)
+        query = {"filters": {"label": [_label(stack.name)]}, "status": True}
+        with SessionPool() as sessions, engine_errors():
+            view = ready_view(cluster, engine, sessions)
+            require_open_ports(view, engine.get("/services", query))
     return result
+
+
+def down_nodes(cluster: Cluster, manager: Engine) -> set[str]:
+    """Return the nodes that the swarm lists as down. Connecting to them may take a long timeout."""
+    with engine_errors():
+        rows = manager.get("/nodes")
+    up = {node_name(cluster.nodes, row) for row in rows if row["Status"]["State"] != "down"}
+    return {node_name(cluster.nodes, row) for row in rows} - up
+
+
+def ready_view(cluster: Cluster, manager: Engine, sessions: SessionPool) -> ClusterView:
+    """Return a view of the cluster without the nodes that are down."""
+    view, down = cluster.view(sessions), down_nodes(cluster, manager)
+    return replace(view, nodes=[node for node in view.nodes if node.name not in down])
 
 
 def _with_mtu(
@@ -153,12 +165,12 @@ def remove(engine: Engine, name: str, *, check: bool = False) -> list[str]:
 def require_open_ports(
     view: ClusterView, services: Sequence[Mapping[str, Any]], timeout: float = PORT_TIMEOUT
 ) -> None:
-    """Wait until every published TCP port accepts connections.
+    """Wait until every published TCP port of the running services accepts connections.
 
     A port in ``ingress`` mode must be open on every node. In ``host`` mode, one node is enough.
 
     Parameters:
-        services: the services in the format of the Engine's API.
+        services: the services in the format of the Engine's API, with their status.
         timeout: seconds to wait.
 
     Raises:
@@ -168,47 +180,25 @@ def require_open_ports(
         (port["PublishedPort"], port["PublishMode"]): service["Spec"]["Name"]
         for service in services
         for port in (service.get("Endpoint") or {}).get("Ports") or ()
-        if port["Protocol"] == "tcp" and port.get("PublishedPort")
+        if port["Protocol"] == "tcp" and port.get("PublishedPort") and is_serving(service)
     }
     for elapsed in attempts(timeout) if ports else ():
-        open_ports = _open_ports(view, sorted({str(port) for port, _ in ports}))
+        numbers = {port for port, _ in ports}
+        open_ports = accepting_ports(view, {node.name: numbers for node in view.nodes})
         for (port, mode), service in list(ports.items()):
             closed_nodes = [
-                node for node, node_ports in open_ports.items() if str(port) not in node_ports
+                node for node, node_ports in open_ports.items() if port not in node_ports
             ]
             if not closed_nodes or (mode == "host" and len(closed_nodes) < len(open_ports)):
                 del ports[port, mode]
             elif elapsed >= timeout:
-                logs_hint = (
-                    f"run `provision docker service logs {service}` to see the program's output"
-                )
                 raise TaskFailed(
                     f"the tasks of service {service} run, but its port {port} does not accept "
                     f"connections on {', '.join(sorted(closed_nodes))}",
-                    hint=f"{logs_hint}; {_INGRESS_HINT}" if mode == "ingress" else logs_hint,
+                    hint=closed_port_hint(service, mode),
                 )
         if not ports:
             return
-
-
-_INGRESS_HINT = (
-    "if it listens on that port, publish the port with `mode: host`, because the kernel of the "
-    "nodes may lack IPVS (see `provision doctor`)"
-)
-
-
-def _open_ports(view: ClusterView, ports: Sequence[str]) -> dict[str, list[str]]:
-    """Map each node that responds to the ports on which it accepts connections."""
-    ports_by_node: dict[str, list[str]] = {}
-
-    def connect(node: Node) -> Iterator[Finding]:
-        result = view.run(node, "sh", "-c", _PORT_CHECK_SCRIPT, node.address, *ports)
-        if result.rc == 0:
-            ports_by_node[node.name] = result.stdout.split()
-        return iter(())
-
-    view.for_each(view.nodes, connect)
-    return ports_by_node
 
 
 def _label(stack: str) -> str:

@@ -26,9 +26,13 @@ class Ports(FakeNodes):
         return Answer(0, self._accepting[node], "")
 
 
-def service(port: int, mode: str, protocol: str = "tcp") -> dict[str, Any]:
+def service(port: int, mode: str, protocol: str = "tcp", running: int = 1) -> dict[str, Any]:
     published = {"PublishedPort": port, "PublishMode": mode, "Protocol": protocol}
-    return {"Spec": {"Name": "web"}, "Endpoint": {"Ports": [published]}}
+    return {
+        "Spec": {"Name": "web", "Mode": {"Replicated": {}}},
+        "Endpoint": {"Ports": [published]},
+        "ServiceStatus": {"RunningTasks": running},
+    }
 
 
 def check(services: list[dict[str, Any]], **accepting: str) -> None:
@@ -46,6 +50,10 @@ def test_a_port_in_ingress_mode_has_to_be_open_on_every_node() -> None:
     with pytest.raises(TaskFailed, match="connections on n1") as failure:
         check([service(80, "ingress")], n1="", n2="80\n")
     assert "IPVS" in str(failure.value.hint)
+
+
+def test_the_port_of_a_service_without_replicas_is_not_checked() -> None:
+    check([service(80, "host", running=0)], n1="", n2="")
 
 
 def test_udp_ports_and_services_without_ports_are_not_checked() -> None:

@@ -1,0 +1,216 @@
+"""List the users' services, and check that their published ports accept connections.
+
+Each node connects to its own address, so the result does not depend on this machine's network.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from provision import grouping
+from provision.access import swarm
+from provision.access.view import ClusterView, Finding, Node
+from provision.verify.checks.base import check
+from provision.verify.checks.swarm import LABEL
+
+_INGRESS_HINT = (
+    "if it listens on that port, publish the port with `mode: host`, because the kernel of the "
+    "nodes may lack IPVS (see `provision doctor`)"
+)
+
+# Prints the ports that accept connections. It tries many at once, so a range takes one timeout.
+_CONNECT_SCRIPT = """
+import socket, sys
+from concurrent.futures import ThreadPoolExecutor
+def connect(port):
+    try:
+        socket.create_connection((sys.argv[1], int(port)), 2).close()
+    except OSError:
+        return ""
+    return port
+print(*ThreadPoolExecutor(200).map(connect, sys.argv[2:]))
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Port:
+    """A published port.
+
+    Parameters:
+        published: None if each node chooses the number, and no task runs.
+        mode: ``ingress`` or ``host``.
+        nodes: the nodes that have to accept connections; none if the port is not checked.
+        closed_on: those of them that do not.
+    """
+
+    published: int | None
+    target: int
+    protocol: str
+    mode: str
+    nodes: tuple[str, ...] = ()
+    closed_on: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        protocol = "" if self.protocol == "tcp" else f"/{self.protocol}"
+        return f"{self.published or '*'}:{self.target}{protocol}"
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """A service of the swarm.
+
+    Parameters:
+        mode: ``replicated``, ``global``, ``replicated-job`` or ``global-job``.
+        running, desired, completed: numbers of tasks. Only jobs count completed ones.
+    """
+
+    name: str
+    mode: str
+    image: str
+    running: int
+    desired: int
+    completed: int
+    ports: tuple[Port, ...]
+
+
+def list_services(view: ClusterView) -> list[Service]:
+    """Return the users' services by name, after trying their ports. Raises NoAnswer."""
+    manager = swarm.answering_manager(view)
+    rows = view.engine(manager, "list the swarm's services").get("/services", {"status": True})
+    rows = [row for row in rows if LABEL not in (row["Spec"].get("Labels") or {})]
+    ready: dict[str, str] = {}
+    tasks: list[dict[str, Any]] = []
+    if publishing := [row["ID"] for row in rows if _declared_ports(row) and is_serving(row)]:
+        ready = {
+            node.id: node.name for node in swarm.members(view, manager) if node.state == "ready"
+        }
+        filters = {"service": publishing, "desired-state": ["running"]}
+        tasks = view.engine(manager, "list the swarm's tasks").get("/tasks", {"filters": filters})
+    services = [_service(row, tasks, ready) for row in rows]
+    wanted: dict[str, set[int]] = {}
+    for port in (port for service in services for port in service.ports):
+        for node in port.nodes:
+            wanted.setdefault(node, set()).add(port.published or 0)
+    accepting = accepting_ports(view, wanted)
+
+    def with_result(port: Port) -> Port:
+        # Other checks report the nodes that do not answer.
+        nodes = tuple(node for node in port.nodes if node in accepting)
+        closed_on = tuple(node for node in nodes if port.published not in accepting[node])
+        return replace(port, nodes=nodes, closed_on=closed_on)
+
+    return [
+        replace(service, ports=tuple(map(with_result, service.ports)))
+        for service in sorted(services, key=lambda service: service.name)
+    ]
+
+
+def dead_ports(services: Sequence[Service]) -> Iterator[Finding]:
+    """Yield a finding per service and set of nodes on which ports do not accept connections."""
+    for service in services:
+        numbers: dict[tuple[tuple[str, ...], str], list[str]] = {}
+        for port in service.ports:
+            if port.closed_on:
+                numbers.setdefault((port.closed_on, port.mode), []).append(str(port.published))
+        for (nodes, mode), closed in numbers.items():
+            yield Finding(
+                f"service {service.name}",
+                f"does not accept connections on port {', '.join(closed)} of "
+                f"{grouping.names(nodes)}",
+                hint=closed_port_hint(service.name, mode),
+            )
+
+
+@check("swarm.published", "the services' published TCP ports accept connections")
+def ports(view: ClusterView) -> Iterator[Finding]:
+    return dead_ports(list_services(view))
+
+
+def closed_port_hint(service: str, mode: str) -> str:
+    """Return the hint for a port that is published in this mode and accepts no connections."""
+    hint = f"run `provision docker service logs {service}` to see the program's output"
+    return f"{hint}; {_INGRESS_HINT}" if mode == "ingress" else hint
+
+
+def is_serving(service: Mapping[str, Any]) -> bool:
+    """Return whether a service, listed with its status, runs a task and is not a job."""
+    is_job = any("Job" in mode for mode in service["Spec"]["Mode"])
+    return not is_job and bool((service.get("ServiceStatus") or {}).get("RunningTasks"))
+
+
+def accepting_ports(
+    view: ClusterView, wanted: Mapping[str, Collection[int]]
+) -> dict[str, set[int]]:
+    """Try TCP ports per node, and return those that accept connections per node that answers."""
+    accepting: dict[str, set[int]] = {}
+
+    def connect(node: Node) -> Iterator[Finding]:
+        numbers = map(str, sorted(wanted[node.name]))
+        result = view.run(
+            node, "python3", "-I", "-S", "-c", _CONNECT_SCRIPT, node.address, *numbers
+        )
+        if result.rc == 0:
+            answers = result.stdout.split()
+            accepting[node.name] = {port for port in wanted[node.name] if str(port) in answers}
+        return iter(())
+
+    view.for_each([node for node in view.nodes if node.name in wanted], connect)
+    return accepting
+
+
+def _declared_ports(service: Mapping[str, Any]) -> list[dict[str, Any]]:
+    return list((service.get("Endpoint") or {}).get("Ports") or ())
+
+
+def _service(
+    row: Mapping[str, Any], tasks: Sequence[Mapping[str, Any]], ready: Mapping[str, str]
+) -> Service:
+    spec, status = row["Spec"], row.get("ServiceStatus") or {}
+    running = [
+        task
+        for task in tasks
+        if task["ServiceID"] == row["ID"]
+        and task["Status"]["State"] == "running"
+        and task.get("NodeID") in ready
+    ]
+    return Service(
+        name=spec["Name"],
+        mode="".join(spec["Mode"]).replace("Job", "-job").lower(),
+        image=(spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""),
+        running=status.get("RunningTasks", 0),
+        desired=status.get("DesiredTasks", 0),
+        completed=status.get("CompletedTasks", 0),
+        ports=tuple(
+            port for entry in _declared_ports(row) for port in _ports(entry, running, ready)
+        ),
+    )
+
+
+def _ports(
+    entry: Mapping[str, Any], tasks: Sequence[Mapping[str, Any]], ready: Mapping[str, str]
+) -> list[Port]:
+    """Return a declared port, once per number under which the running tasks publish it."""
+    port = Port(
+        entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
+    )
+    nodes: dict[int, set[str]] = {}
+    if port.mode == "ingress" and port.published and tasks:
+        nodes[port.published] = set(ready.values())
+    for task in tasks if port.mode == "host" else ():
+        for bound in (task["Status"].get("PortStatus") or {}).get("Ports") or ():
+            number = bound.get("PublishedPort")
+            is_same = (bound.get("TargetPort"), bound.get("Protocol")) == (
+                port.target,
+                port.protocol,
+            )
+            if number and is_same and port.published in (None, number):
+                nodes.setdefault(number, set()).add(ready[task["NodeID"]])
+    # A program need not answer a datagram, so silence on a UDP port proves nothing.
+    return [
+        replace(
+            port, published=number, nodes=tuple(sorted(names)) if port.protocol == "tcp" else ()
+        )
+        for number, names in sorted(nodes.items())
+    ] or [port]

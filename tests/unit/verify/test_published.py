@@ -1,0 +1,87 @@
+"""`status` lists the services, and reports the published ports that accept no connections."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from provision.cluster.status import NodeStatus, repair
+from provision.verify.checks import published
+from provision.verify.checks.base import UNREACHABLE, Answer, ClusterView, Node
+from tests.unit.fake_nodes import FakeNodes
+
+NODES = [Node(f"n{number}", f"127.0.0.{number}", "manager", "") for number in (1, 2, 3)]
+
+
+class LoopbackNodes(FakeNodes):
+    """Nodes whose commands run on this machine. n3 cannot be reached."""
+
+    def run(self, node: str, command: str, stdin: str = "") -> Answer:
+        if node == "n3":
+            return Answer(UNREACHABLE, "", "no route")
+        result = subprocess.run(["sh", "-c", command], capture_output=True, text=True)
+        return Answer(result.returncode, result.stdout, result.stderr)
+
+
+@pytest.fixture
+def port() -> Iterator[int]:
+    """Return a port that only n1 listens on."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        yield server.getsockname()[1]
+
+
+def view(number: int, *task_nodes: str, kind: str = "Replicated", **declared: Any) -> ClusterView:
+    bound = {"PublishedPort": number, "TargetPort": 80, "Protocol": "tcp", "PublishMode": "host"}
+    service = {
+        "ID": "s1",
+        "Spec": {"Name": "web", "Mode": {kind: {}}, "TaskTemplate": {}},
+        "Endpoint": {"Ports": [bound | declared]},
+        "ServiceStatus": {"RunningTasks": len(task_nodes), "DesiredTasks": len(task_nodes)},
+    }
+    bound = bound | declared | {"PublishedPort": number}
+    status = {"State": "running", "PortStatus": {"Ports": [bound]}}
+    member = {"Spec": {"Role": "manager", "Availability": "active"}, "Status": {"State": "ready"}}
+    responses = {
+        "/info": {"Swarm": {"ControlAvailable": True}},
+        "/services": [service],
+        "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}, **member} for n in NODES],
+        "/tasks": [{"ServiceID": "s1", "NodeID": node, "Status": status} for node in task_nodes],
+    }
+    return ClusterView(NODES, LoopbackNodes(responses))
+
+
+def test_a_port_in_host_mode_is_tried_where_its_tasks_run(port: int) -> None:
+    assert published.ports.findings(view(port, "n1", "n3")) == []
+    (finding,) = published.ports.findings(view(port, "n1", "n2"))
+    assert str(finding).startswith(f"service web does not accept connections on port {port} of n2;")
+
+
+def test_a_port_in_ingress_mode_is_tried_on_all_nodes(port: int) -> None:
+    (finding,) = published.ports.findings(view(port, "n1", PublishMode="ingress"))
+    assert finding.problem.endswith("of n2")
+    assert "mode: host" in finding.hint
+
+
+def test_a_port_that_the_node_chose_is_listed_with_its_number(port: int) -> None:
+    (service,) = published.list_services(view(port, "n1", PublishedPort=None))
+    assert service.ports == (published.Port(port, 80, "tcp", "host", ("n1",)),)
+
+
+@pytest.mark.parametrize("mode", ["host", "ingress"])
+def test_udp_ports_jobs_and_services_without_tasks_are_not_dead(port: int, mode: str) -> None:
+    for cluster in (
+        view(port, "n2", Protocol="udp", PublishMode=mode),
+        view(port, "n2", kind="ReplicatedJob", PublishMode=mode),
+        view(port, PublishMode=mode),
+    ):
+        (service,) = published.list_services(cluster)
+        assert [(entry.published, entry.nodes) for entry in service.ports] == [(port, ())]
+
+
+def test_bootstrap_is_not_suggested_for_a_dead_port() -> None:
+    node = NodeStatus("n1", "10.0.0.1", "running", "manager", swarm="manager")
+    assert repair([node], {published.ports.name}) is None
