@@ -9,8 +9,9 @@ import subprocess
 import sys
 import tempfile
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from urllib.parse import urlsplit
 
 from provision.agent.docker.build import build as build_on_engine
 from provision.agent.docker.images import content_of, find_image
@@ -23,10 +24,15 @@ from provision.cluster.workloads.versions import add_name, version_name
 from provision.compose.build import Build
 from provision.errors import ProvisionError, TaskFailed
 
-_CLIENT_VARIABLE = re.compile(
-    r"PATH|HOME|TMPDIR|(DOCKER|BUILDX|BUILDKIT|LD|SSH|XDG)_.*|.*_PROXY", re.I
+_CLIENT_SETTING = re.compile(
+    r"""PATH|HOME|TMPDIR|SSH_(AUTH_SOCK|ASKPASS)|SSL_CERT_(FILE|DIR)|XDG_[A-Z]+_(HOME|DIRS?)
+    |LD_(PRELOAD|LIBRARY_PATH|AUDIT)|BUILDX_(BUILDER|CONFIG)|BUILDKIT_(HOST|PROGRESS)
+    |DOCKER_(HOST|CONTEXT|CONFIG|CERT_PATH|TLS|TLS_VERIFY|API_VERSION|BUILDKIT|DEFAULT_PLATFORM)
+    |DOCKER_CONTENT_TRUST(_SERVER)?|NO_PROXY|no_proxy""",
+    re.VERBOSE,
 )
-"""Variables that would change how the docker client itself works."""
+"""Variables that would change how the docker client itself works. None of them holds a secret."""
+_PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
 _SHOWN_LINES = 20
 _HINT = "correct the Dockerfile or its files, and deploy again; no service was changed"
 
@@ -67,7 +73,7 @@ def build_images(
         temporary_name = f"provision-build:{uuid.uuid4().hex}"
         try:
             if local:
-                _run_client(build, temporary_name)
+                _run_client(local, build, temporary_name)
             else:
                 _run_on_manager(manager, node, build, temporary_name)
             sources[build.image] = _tag_version(engine, location, build, temporary_name)
@@ -109,29 +115,48 @@ def _tag_version(engine: Engine, location: str, build: Build, name: str) -> Imag
     return ImageSource({version: content}, int(image.get("Size") or 0), location, engine=engine)
 
 
-def _run_client(build: Build, name: str) -> None:
+def _run_client(engine: Engine, build: Build, name: str) -> None:
     command = ["docker", "build", f"--tag={name}", f"--file={build.dockerfile}", "--force-rm"]
     settings = {"target": build.target, "network": build.network, "platform": build.platform}
     command += [f"--{option}={value}" for option, value in settings.items() if value]
     command += [f"--label={label}={value}" for label, value in build.labels.items()]
     command += [f"--cache-from={image}" for image in build.cache_from]
     command += ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
-    # Other users can read a process's arguments, but not its environment.
-    environment = dict(os.environ)
-    for argument, value in build.args.items():
-        if _CLIENT_VARIABLE.fullmatch(argument) and environment.get(argument) != value:
-            command.append(f"--build-arg={argument}={value}")
-        else:
-            environment[argument] = value
-            command.append(f"--build-arg={argument}")
+    options, environment = client_arguments(build.args, os.environ, engine.host)
     sys.stdout.flush()
     code = subprocess.call(
-        [*command, str(build.context)], env=environment, stdin=subprocess.DEVNULL
+        [*command, *options, str(build.context)], env=environment, stdin=subprocess.DEVNULL
     )
     if code:
         raise TaskFailed(
             f"cannot build {build.image}: docker build exited with code {code}", hint=_HINT
         )
+
+
+def client_arguments(
+    args: Mapping[str, str], environment: Mapping[str, str], host: str
+) -> tuple[list[str], dict[str, str]]:
+    """Return the options and the environment that pass build arguments to `docker build`.
+
+    Other users can read a process's arguments, but not its environment. Options therefore contain
+    only the client's own settings, and proxies without a login.
+
+    Parameters:
+        host: the URL of the Engine that builds.
+    """
+    options, variables = [], dict(environment)
+    for name, value in args.items():
+        is_proxy = name.upper() in _PROXIES
+        if _CLIENT_SETTING.fullmatch(name) or (is_proxy and "@" not in value):
+            options.append(f"--build-arg={name}={value}")
+            continue
+        options.append(f"--build-arg={name}")
+        variables[name] = value
+        if is_proxy and (address := urlsplit(host).hostname):
+            # The client reads the proxy too, and must still connect to its Engine directly.
+            direct = environment.get("NO_PROXY") or environment.get("no_proxy")
+            variables["NO_PROXY"] = f"{direct},{address}" if direct else address
+    return options, variables
 
 
 def _run_on_manager(engine: Engine, node: str, build: Build, name: str) -> None:
