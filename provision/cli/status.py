@@ -100,8 +100,9 @@ def _show(status: Status, options: Settings) -> None:
 
 def _service_row(service: Service) -> tuple[str, ...]:
     tasks = f"{service.running}/{service.desired}"
-    if service.mode.endswith("job") and not service.desired:
-        tasks = f"{service.completed} completed"
+    if service.mode.endswith("job"):
+        running = f"{service.running} running, " if service.running else ""
+        tasks = f"{running}{service.completed} completed"
     ports = ", ".join(f"{port} (dead)" if port.closed_on else str(port) for port in service.ports)
     return service.name, tasks, service.image.partition("@")[0], ports or "-"
 

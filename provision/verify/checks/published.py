@@ -80,13 +80,13 @@ def list_services(view: ClusterView) -> list[Service]:
     manager = swarm.answering_manager(view)
     rows = view.engine(manager, "list the swarm's services").get("/services", {"status": True})
     rows = [row for row in rows if LABEL not in (row["Spec"].get("Labels") or {})]
-    ready: dict[str, str] = {}
+    members = swarm.members(view, manager) if rows else []
+    ready = {node.id: node.name for node in members if node.state == "ready"}
+    # The swarm counts a task as running long after its node has gone down.
+    counted = [row["ID"] for row in rows if _declared_ports(row) or len(ready) < len(members)]
     tasks: list[dict[str, Any]] = []
-    if publishing := [row["ID"] for row in rows if _declared_ports(row) and is_serving(row)]:
-        ready = {
-            node.id: node.name for node in swarm.members(view, manager) if node.state == "ready"
-        }
-        filters = {"service": publishing, "desired-state": ["running"]}
+    if counted:
+        filters = {"service": counted}
         tasks = view.engine(manager, "list the swarm's tasks").get("/tasks", {"filters": filters})
     services = [_service(row, tasks, ready) for row in rows]
     wanted: dict[str, set[int]] = {}
@@ -171,30 +171,39 @@ def _service(
     running = [
         task
         for task in tasks
-        if task["ServiceID"] == row["ID"]
-        and task["Status"]["State"] == "running"
-        and task.get("NodeID") in ready
+        if task["ServiceID"] == row["ID"] and task["Status"]["State"] == "running"
+    ]
+    lost_count = sum(task.get("NodeID") not in ready for task in running)
+    serving = [
+        task
+        for task in running
+        if is_serving(row) and task["DesiredState"] == "running" and task.get("NodeID") in ready
+    ]
+    declared = [
+        Port(
+            entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
+        )
+        for entry in _declared_ports(row)
     ]
     return Service(
         name=spec["Name"],
         mode="".join(spec["Mode"]).replace("Job", "-job").lower(),
         image=(spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""),
-        running=status.get("RunningTasks", 0),
+        running=max(0, status.get("RunningTasks", 0) - lost_count),
         desired=status.get("DesiredTasks", 0),
         completed=status.get("CompletedTasks", 0),
-        ports=tuple(
-            port for entry in _declared_ports(row) for port in _ports(entry, running, ready)
-        ),
+        ports=tuple(port for entry in declared for port in _ports(entry, declared, serving, ready)),
     )
 
 
 def _ports(
-    entry: Mapping[str, Any], tasks: Sequence[Mapping[str, Any]], ready: Mapping[str, str]
+    port: Port,
+    declared: Sequence[Port],
+    tasks: Sequence[Mapping[str, Any]],
+    ready: Mapping[str, str],
 ) -> list[Port]:
     """Return a declared port, once per number under which the running tasks publish it."""
-    port = Port(
-        entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
-    )
+    fixed = {other.published for other in declared if other.protocol == port.protocol}
     nodes: dict[int, set[str]] = {}
     if port.mode == "ingress" and port.published and tasks:
         nodes[port.published] = set(ready.values())
@@ -205,7 +214,8 @@ def _ports(
                 port.target,
                 port.protocol,
             )
-            if number and is_same and port.published in (None, number):
+            is_own = number == port.published if port.published else number not in fixed
+            if number and is_same and is_own:
                 nodes.setdefault(number, set()).add(ready[task["NodeID"]])
     # A program need not answer a datagram, so silence on a UDP port proves nothing.
     return [

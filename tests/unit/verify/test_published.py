@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from provision.cli.status import _service_row
 from provision.cluster.status import NodeStatus, repair
 from provision.verify.checks import published
 from provision.verify.checks.base import UNREACHABLE, Answer, ClusterView, Node
@@ -34,12 +35,15 @@ def port() -> Iterator[int]:
         yield server.getsockname()[1]
 
 
-def view(number: int, *task_nodes: str, kind: str = "Replicated", **declared: Any) -> ClusterView:
+def view(
+    number: int, *task_nodes: str, kind: str = "Replicated", chosen: bool = False, **declared: Any
+) -> ClusterView:
+    """Return a swarm with one service. ``chosen`` adds a port whose number the nodes choose."""
     bound = {"PublishedPort": number, "TargetPort": 80, "Protocol": "tcp", "PublishMode": "host"}
     service = {
         "ID": "s1",
         "Spec": {"Name": "web", "Mode": {kind: {}}, "TaskTemplate": {}},
-        "Endpoint": {"Ports": [bound | declared]},
+        "Endpoint": {"Ports": [bound | declared, *[bound | {"PublishedPort": None}] * chosen]},
         "ServiceStatus": {"RunningTasks": len(task_nodes), "DesiredTasks": len(task_nodes)},
     }
     bound = bound | declared | {"PublishedPort": number}
@@ -49,7 +53,10 @@ def view(number: int, *task_nodes: str, kind: str = "Replicated", **declared: An
         "/info": {"Swarm": {"ControlAvailable": True}},
         "/services": [service],
         "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}, **member} for n in NODES],
-        "/tasks": [{"ServiceID": "s1", "NodeID": node, "Status": status} for node in task_nodes],
+        "/tasks": [
+            {"ServiceID": "s1", "NodeID": node, "DesiredState": "running", "Status": status}
+            for node in task_nodes
+        ],
     }
     return ClusterView(NODES, LoopbackNodes(responses))
 
@@ -69,6 +76,22 @@ def test_a_port_in_ingress_mode_is_tried_on_all_nodes(port: int) -> None:
 def test_a_port_that_the_node_chose_is_listed_with_its_number(port: int) -> None:
     (service,) = published.list_services(view(port, "n1", PublishedPort=None))
     assert service.ports == (published.Port(port, 80, "tcp", "host", ("n1",)),)
+
+
+def test_a_fixed_port_is_not_taken_for_one_that_the_node_chose(port: int) -> None:
+    (service,) = published.list_services(view(port, "n1", chosen=True))
+    assert list(map(str, service.ports)) == [f"{port}:80", "*:80"]
+
+
+def test_a_task_on_a_node_that_is_not_ready_does_not_count_as_running(port: int) -> None:
+    (service,) = published.list_services(view(port, "n1", "lost"))
+    assert (service.running, service.desired) == (1, 2)
+
+
+@pytest.mark.parametrize("running, text", [(0, "1 completed"), (2, "2 running, 1 completed")])
+def test_a_job_shows_its_completed_tasks(running: int, text: str) -> None:
+    job = published.Service("migrate", "replicated-job", "app:1", running, 1, 1, ())
+    assert _service_row(job) == ("migrate", text, "app:1", "-")
 
 
 @pytest.mark.parametrize("mode", ["host", "ingress"])
