@@ -25,7 +25,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.source import ImageSource
-from provision.cluster.workloads.stacks import DeployOptions, deploy
+from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes
 from provision.compose.image_names import MAX_TAG_LENGTH
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed, Unreachable
@@ -141,7 +141,8 @@ class Versions:
                 return engine_of(self._cluster, node)
             return None
 
-        nodes = [node.name for node in self._cluster.nodes]
+        down = down_nodes(self._cluster, self._manager)
+        nodes = [node.name for node in self._cluster.nodes if node.name not in down]
         with ThreadPool(max(1, min(len(nodes), 16))) as pool:
             engines = list(pool.map(connect, nodes))
         return {node: engine for node, engine in zip(nodes, engines, strict=True) if engine}
@@ -218,8 +219,8 @@ class Versions:
         silent_nodes = [name for name in self._cluster.endpoints if name not in self._engines]
         if silent_nodes:
             self._warn(
-                f"cannot send {version} to {', '.join(silent_nodes)}, whose Docker Engine does "
-                "not answer; deploy again when it does"
+                f"cannot send {version} to {', '.join(silent_nodes)}, which is down or does not "
+                "answer; repeat this command when it is back"
             )
 
     def _tag_where_present(self, version: str, content: str, *names: str) -> None:
