@@ -117,6 +117,7 @@ class Watch:
         if self._engine.version < (1, 41):
             raise ModuleFailed("waiting for services needs Docker Engine 20.10 or newer")
         services = self._engine.get("/services", {"filters": dict(self._query), "status": True})
+        self._discount_lost_tasks(services)
         # The list lacks UpdateStatus on some Engines.
         return [
             dict(
@@ -125,6 +126,18 @@ class Watch:
             )
             for service in services
         ]
+
+    def _discount_lost_tasks(self, services: List[Dict[str, Any]]) -> None:
+        """Correct the counts: a swarm counts a task as running long after its node went down."""
+        nodes = self._engine.get("/nodes")
+        down = [node["ID"] for node in nodes if node["Status"]["State"] == "down"]
+        if not down:
+            return
+        statuses = {service["ID"]: service.get("ServiceStatus") or {} for service in services}
+        for task in self._engine.get("/tasks", {"filters": {"node": down}}):
+            status = statuses.get(task["ServiceID"], {})
+            if task["Status"]["State"] == "running" and status.get("RunningTasks"):
+                status["RunningTasks"] -= 1
 
     def _has_converged(self, service: Mapping[str, Any]) -> bool:
         status, state = service["ServiceStatus"], _update_state(service)

@@ -27,7 +27,7 @@ def fake(tmp_path: Path) -> Iterator[FakeEngine]:
     fake = FakeEngine(tmp_path / "e.sock")
     swarm = {"LocalNodeState": "active", "ControlAvailable": True}
     fake.answers = {("GET", "/info"): (200, {"Swarm": swarm})}
-    for kind in ("services", "secrets", "configs", "networks", "tasks"):
+    for kind in ("services", "secrets", "configs", "networks", "tasks", "nodes"):
         fake.answers["GET", f"/{kind}"] = (200, b"[]")
 
     def create(body: object) -> dict[str, str]:
@@ -91,3 +91,15 @@ def test_a_stack_sends_credentials_only_with_registry_auth(
     with pytest.raises(ModuleFailed, match="denied"):
         StackChange(task, Engine(fake.host)).present()
     assert ("X-Registry-Auth" in fake.last_headers) == allowed
+
+
+def test_a_task_on_a_node_that_is_down_does_not_count(fake: FakeEngine) -> None:
+    service = {"ID": "s1", "Spec": SERVICE, "ServiceStatus": {"RunningTasks": 2, "DesiredTasks": 1}}
+    lost_task = {"ID": "t1", "ServiceID": "s1", "Status": {"State": "running"}}
+    fake.answers["GET", "/services"] = (200, lambda body: [service])
+    fake.answers["GET", "/services/s1"] = (200, service)
+    fake.answers["GET", "/nodes"] = (200, lambda body: [{"ID": "n2", "Status": {"State": "down"}}])
+    fake.answers["GET", "/tasks"] = (200, lambda body: [lost_task])
+    lines: list[str] = []
+    convergence.Watch(Engine(fake.host), "stack st", {}, []).wait(0, lines.append)
+    assert lines == []  # There is nothing to wait for.
