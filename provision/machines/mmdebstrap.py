@@ -32,6 +32,17 @@ _REMEDIES = {
 }
 """Maps patterns in mmdebstrap's log to the action that fixes the problem."""
 
+_STEPS = {
+    "running apt-get update": "reading the package lists",
+    "downloading packages": "downloading packages",
+    "extracting archives": "unpacking packages",
+    "installing essential packages": "installing essential packages",
+    "installing remaining packages": "installing the other packages",
+    "cleaning package lists": "cleaning up",
+    "creating tarball": "importing the image",
+}
+"""Maps the beginnings of mmdebstrap's log lines to steps. Other lines show commands and paths."""
+
 # Use a private tmpfs: mmdebstrap mounts /dev/shm into its temporary folder, so it could empty the
 # host's /dev/shm after a failure. A private tmpfs also disappears if the build is killed.
 _MOUNT_TMPFS = 'mount -t tmpfs tmpfs /dev/shm && TMPDIR=/dev/shm exec "$@"'
@@ -184,8 +195,9 @@ def _report_steps(stream: IO[bytes], tail: deque[str], progress: Progress) -> No
     for raw in stream:
         line = raw.decode(errors="replace").rstrip()
         tail.append(line)
-        if line.startswith("I: ") and line.endswith("..."):
-            progress("", f"node image: {line[3:].rstrip('.')}")
+        for beginning, step in _STEPS.items():
+            if line.startswith(f"I: {beginning}"):
+                progress("", f"node image: {step}")
 
 
 class _Chunks:

@@ -6,6 +6,7 @@ import hashlib
 import json
 import os
 import platform
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -40,12 +41,26 @@ _ARCHITECTURES = {"amd64": "x86_64", "arm64": "aarch64"}
 """Maps the names that Podman and macOS use to those of Docker and Linux."""
 _CONFIGURATION = ("ENV", "LABEL", "ENTRYPOINT", "CMD")
 _NO_MMDEBSTRAP = "mmdebstrap is not installed"
+_STEPS = {
+    "FROM ": "getting the base image",
+    "RUN apt-get ": "installing packages",
+    "RUN sh /tmp/node/setup.sh": "configuring the system",
+}
+"""Maps the beginnings of the Dockerfile's slow instructions to what they do."""
 
 
 def configuration(recipe: Path) -> list[str]:
     """Return the Dockerfile's instructions for ``docker import``."""
     lines = (recipe / "Dockerfile").read_text(encoding="utf-8").splitlines()
     return [line for line in lines if line.split(" ")[0] in _CONFIGURATION]
+
+
+def build_step(output: str) -> str | None:
+    """Return the step that a message of ``docker build`` begins, or None for other output."""
+    for instruction, step in _STEPS.items():
+        if re.match(rf"Step \d+/\d+ : {re.escape(instruction)}", output):
+            return step
+    return None
 
 
 def base_image(release: str) -> str:
@@ -227,9 +242,8 @@ class NodeImages:
             for message in stream:
                 if "error" in message:
                     raise MachineError(f"cannot build {name}: {message['error'].strip()}")
-                line = str(message.get("stream", "")).strip()
-                if line.startswith("Step "):
-                    progress("", f"node image: {line.splitlines()[0]}")
+                if step := build_step(str(message.get("stream", ""))):
+                    progress("", f"node image: {step}")
 
     def _build_from_packages(
         self, name: str, release: str, mirror: Mirror, progress: Progress

@@ -51,10 +51,20 @@ def script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_the_tar_is_passed_on_and_steps_are_reported(script: Path) -> None:
-    script.write_text("#!/bin/sh\necho 'I: installing essential packages...' >&2\nprintf tar\n")
+    script.write_text(
+        "#!/bin/sh\n"
+        "echo 'I: running apt-get update...' >&2\n"
+        "echo 'Get:1 http://mirror.example/debian bookworm InRelease' >&2\n"
+        "echo 'I: installing essential packages...' >&2\n"
+        "echo 'I: removing tempdir /tmp/mmdebstrap.x...' >&2\n"
+        "printf tar\n"
+    )
     fake_import = FakeImport()
     assert fake_import.run() == b"tar"
-    assert fake_import.lines == ["node image: installing essential packages"]
+    assert fake_import.lines == [
+        "node image: reading the package lists",
+        "node image: installing essential packages",
+    ]
     assert fake_import.discarded == []
 
 

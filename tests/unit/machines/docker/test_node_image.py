@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from provision.machines.debian_sources import Mirror
-from provision.machines.docker.node_image import base_image, configuration, image_name
+from provision.machines.docker.node_image import base_image, build_step, configuration, image_name
 from provision.machines.mmdebstrap import mmdebstrap_command, packages
 from provision.resources import resource
 
@@ -35,6 +35,17 @@ def test_import_uses_the_dockerfiles_configuration(recipe: Path) -> None:
     assert 'ENTRYPOINT ["/usr/local/sbin/provision-node-init"]' in lines
     assert "ENV container=docker" in lines
     assert not [line for line in lines if line.startswith(("RUN", "COPY", "FROM", "#"))]
+
+
+def test_a_build_shows_steps_instead_of_instructions_and_their_output(recipe: Path) -> None:
+    lines = (recipe / "Dockerfile").read_text().replace("\\\n", "").splitlines()
+    output = [f"Step {number}/{len(lines)} : {line}" for number, line in enumerate(lines, 1)]
+    output.append("Get:1 http://mirror.example/debian bookworm InRelease\n")
+    assert list(filter(None, map(build_step, output))) == [
+        "getting the base image",
+        "installing packages",
+        "configuring the system",
+    ]
 
 
 def test_the_name_depends_on_everything_that_affects_the_content(recipe: Path) -> None:
