@@ -73,10 +73,11 @@ def command(
     from provision.runner.run import run
 
     if words or (module == "command" and not arguments):
-        example = shlex.join(["provision", "run", pattern, "-a", " ".join(words) or "uptime"])
+        # A complete command would lack options such as --check and -i, and so do something else.
+        example = shlex.join(["-a", " ".join(words) or "uptime"])
         raise UsageError(
             "the command to run must follow -a" if words else "the command to run is missing",
-            hint=f"run `{example}`",
+            hint=f"write `{example}`",
         )
     configured = ansible_settings()
     common = settings(ctx)
@@ -163,6 +164,9 @@ class _HostOutput:
         if self._diff and event.status is Status.CHANGED:
             for line in diff_lines(result.get("diff")):
                 click.secho(line, fg={"+": "green", "-": "red"}.get(line[:1]))
+        if event.status is Status.SKIPPED:
+            click.secho(title, fg="cyan")
+            return
         if self._is_command and "rc" in result:
             parts = [str(result.get(name) or "").strip("\n") for name in ("stdout", "stderr")]
             if failed:

@@ -45,7 +45,7 @@ def test_a_failed_command_shows_its_output_on_one_line(
     ("words", "message"),
     [
         (["a"], "the command to run is missing"),
-        (["a", "uptime", "--", "-p"], "hint: run `provision run a -a 'uptime -p'`"),
+        (["a", "uptime", "--", "-p"], "hint: write `-a 'uptime -p'`"),
         (["c", "-a", "id"], "no host matches 'c'"),
         (["a", "-a", "id", "-e", "team"], "'team' has no value"),
         (["a", "-m", "pnig"], "did you mean 'ping'?"),
@@ -75,7 +75,7 @@ def test_check_mode_shows_a_change_without_making_it(hosts, capsys):
 @pytest.mark.parametrize("module", ["command", "shell", "raw"])
 def test_check_mode_skips_commands(hosts, module, capsys):
     assert run(["run", "a", "-i", hosts, "-C", "-m", module, "-a", "touch made"]) == 0
-    assert capsys.readouterr().out.startswith("a | SKIPPED")
+    assert capsys.readouterr().out == "a | SKIPPED\n"
     assert not Path("made").exists()
 
 
