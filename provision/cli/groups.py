@@ -22,6 +22,7 @@ _SERVICE_GUESSES = {
     "scale": "service scale SERVICE=NUMBER",
     "rollback": "service rollback SERVICE",
     "inspect": "service inspect SERVICE",
+    "restart": "service update --force SERVICE",
 }
 DOCKER_GUESSES = {
     **_SERVICE_GUESSES,
