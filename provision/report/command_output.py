@@ -174,6 +174,7 @@ class PhaseOutput:
         self._recorder = recorder
         self._detail = ""
         self._hosts: Sequence[str] = ()
+        self._hosts_of_all_plays: set[str] = set()
         display = Display(result_format="yaml", ok_hosts=output.verbosity > 0)
         self._narrator = Narrator(_RESULT_VERBOSITY.get(output.verbosity, 3), display)
         self._failed_items: dict[tuple[int, str], list[events.ItemFinished]] = {}
@@ -211,6 +212,7 @@ class PhaseOutput:
         match event:
             case events.PlayStarted():
                 self._hosts, self._detail = event.hosts, ""
+                self._hosts_of_all_plays.update(event.hosts)
             case events.TaskStarted():
                 self._tasks[event.task_id] = event.path
             case events.HostFinished(status=Status.CHANGED):
@@ -245,7 +247,7 @@ class PhaseOutput:
         latest = entries[-1]
         hosts = [entry.host for entry in entries if entry.path == latest.path]
         step = clean(latest.step)
-        if len(hosts) == len(self._hosts):
+        if len(hosts) == len(self._hosts_of_all_plays):
             return step
         text = f"{grouping.names(hosts)}: {step}"
         is_cut_off = len(text) > TEXT_WIDTH and len(hosts) > 1

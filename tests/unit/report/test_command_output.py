@@ -180,3 +180,11 @@ def test_a_running_phase_shows_its_step_and_not_the_output() -> None:
         texts.append(phase.row().text)
         phase(HostFinished(task_id=1, host=host, status=Status.OK, result={}))
     assert texts == ["Install Docker", "2 nodes: Install Docker", f"{hosts[2]}: Install Docker"]
+
+
+def test_a_rolling_restart_shows_the_node_whose_turn_it_is() -> None:
+    phase = CommandOutput().phase("Software")
+    phase(PlayStarted(name="Install", hosts=["n1", "n2"]))
+    phase(PlayStarted(name="Restart", hosts=["n2"]))
+    phase(TaskStarted(task_id=1, path="docker : Restart Docker", module="service", hosts=["n2"]))
+    assert phase.row().text == "n2: Restart Docker"
