@@ -31,6 +31,12 @@ class Cause:
     texts: dict[str, None] = field(default_factory=dict)
     location: str = ""
 
+    @property
+    def text(self) -> str:
+        """Return the messages. If many hosts failed alike, the first one stands for all."""
+        texts = list(self.texts)
+        return "\n".join(texts[:1] if len(self.hosts) > grouping.FEW else texts)
+
     def add(self, title: str, host: str, text: str) -> None:
         """Add a failure. ``host`` is "" if it concerns the whole cluster."""
         self.titles[title] = None
@@ -43,13 +49,14 @@ class Cause:
 def of_tasks(tasks: Iterable[TaskRecord]) -> list[Cause]:
     """Return the causes of the failures that are neither ignored nor rescued."""
     causes: dict[Hashable, Cause] = {}
-    for number, task in enumerate(tasks):
-        for outcome in task.outcomes:
+    for task in tasks:
+        # The length comes first, so that node-10 follows node-9.
+        for outcome in sorted(task.outcomes, key=lambda item: (len(item.host), item.host)):
             if not outcome.failed:
                 continue
             text = "\n".join(filter(None, [outcome.message, outcome.details]))
             # A lost connection has nothing to do with the task that noticed it.
-            scope = None if outcome.status is Status.UNREACHABLE else number
+            scope = None if outcome.status is Status.UNREACHABLE else (task.path, task.location)
             key = scope, grouping.pattern(_without_times(text), outcome.host)
             cause = causes.setdefault(key, Cause(outcome.status.value, location=task.location))
             cause.add(task.path or task.module, outcome.host, text)
@@ -70,7 +77,8 @@ def of_checks(checks: Sequence[CheckRecord]) -> list[Cause]:
         title, remaining = f"{check.area}: {check.name}", []
         for finding in re.split(r"\n(?=\S)", check.message):
             if cause := lost_nodes.get(finding.partition(" ")[0]):
-                cause.add(title, "", finding)
+                # Advice such as `bootstrap` cannot help while the node is unreachable.
+                cause.add(title, "", finding.partition("; run `")[0])
             else:
                 remaining.append(finding)
         if remaining:

@@ -150,10 +150,10 @@ def test_a_stopped_node_is_one_box_before_other_failures() -> None:
         CheckRecord("machine", "disk", "n3", "failed", "n3 has only 4 MiB"),
         CheckRecord("machine", "disk", "n1", "failed", stopped),
         CheckRecord("consul", "kv", "", "failed", stopped),
-        CheckRecord("swarm", "nodes", "", "failed", "n1 is down\nn10 is drained"),
+        CheckRecord("swarm", "nodes", "", "failed", "n1 is down; run `repair`\nn10 is drained"),
     ]
     node, disks, drained = failure_boxes(record)
-    assert node.count(stopped) == 1 and "n1 is down" in node
+    assert node.count(stopped) == 1 and "n1 is down" in node and "repair" not in node
     assert "Affects machine: disk; consul: kv; swarm: nodes" in node
     assert "failed on n2, n3" in disks and "n2 has only 3 MiB\nn3 has only 4 MiB" in disks
     assert "n10 is drained" in drained and "n1 is down" not in drained
@@ -167,3 +167,17 @@ def test_hosts_that_fail_alike_share_a_box() -> None:
     full, missing = failure_boxes(record)
     assert "failed on n1, n2" in full and "n2 is full" in full
     assert "failed on n3" in missing
+
+
+def test_a_task_that_fails_in_several_batches_is_one_short_box() -> None:
+    record = CommandRecord("provision play")
+    for task_id, numbers in enumerate([(3, 1, 2), (10, 9, 8, 7, 6, 5, 4)]):
+        hosts = [f"n{number}" for number in numbers]
+        record(PlayStarted(name="Install", hosts=hosts))
+        record(TaskStarted(task_id=task_id, path="install", module="apt"))
+        for host in hosts:
+            result = {"msg": f"<b>{host}</b> is full"}
+            record(HostFinished(task_id=task_id, host=host, status=Status.FAILED, result=result))
+    [box] = failure_boxes(record)
+    assert "failed on n1" in box and "<b>n1</b> is full" in box
+    assert box.count("is full") == 1
