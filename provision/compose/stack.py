@@ -26,6 +26,7 @@ class Stack:
         networks, secrets, configs: ``{name, body}``. An object without a body must already exist.
         services: the Specs. They refer to networks, secrets and configs by name.
         warnings: messages about unset variables and ignored keys.
+        sections: per kind of object, the declaration of each object, in the same order.
     """
 
     name: str
@@ -34,6 +35,7 @@ class Stack:
     configs: list[dict[str, Any]] = field(repr=False)
     services: list[dict[str, Any]]
     warnings: list[str]
+    sections: Mapping[str, Sequence[Section]] = field(repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""
@@ -79,7 +81,13 @@ def stack_of(name: str, document: Document) -> Stack:
     services = [
         service_spec(section, key, names, warnings) for key, section in parts["services"].sections()
     ]
-    networks = [_network(name, key, parts["networks"]) for key in sorted(names.used_networks)]
+    network_keys = sorted(names.used_networks)
+    networks = [_network(name, key, parts["networks"]) for key in network_keys]
+    sections = {
+        kind: [section for _, section in parts[kind].sections()]
+        for kind in ("services", "secrets", "configs")
+    }
+    sections["networks"] = [parts["networks"].section(key) for key in network_keys]
     return Stack(
         name,
         networks,
@@ -87,6 +95,7 @@ def stack_of(name: str, document: Document) -> Stack:
         _stored_objects(names, "configs"),
         services,
         warnings,
+        sections,
     )
 
 

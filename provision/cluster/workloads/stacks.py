@@ -9,8 +9,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from provision import grouping
 from provision.access.swarm import node_name
-from provision.access.view import ClusterView
+from provision.access.view import ClusterView, NoAnswer
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -20,7 +21,9 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, manager_of
 from provision.cluster.network_check import overlay_mtu
+from provision.cluster.preflight import lacking_features
 from provision.compose import Source, load_stack
+from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
@@ -80,13 +83,17 @@ def deploy(
     """Deploy a stack, and return the result of the module docker_stack, including a diff.
 
     Parameters:
-        progress: called with a line for each change and for the progress of the tasks.
+        progress: called with a line for each warning and change, and for the tasks' progress.
 
     Raises:
+        DataError: the swarm would refuse a part of the stack. Nothing has been changed.
         TaskFailed: Docker refused a change, the tasks do not run, or a published port does not
             accept connections.
     """
     engine = manager_of(cluster)[1]
+    check_stack(stack, _swarm_objects(engine))
+    for warning in _routing_mesh_warnings(cluster, engine, stack):
+        progress(f"warning: {warning}")
     args = SPEC.validate(
         {
             "name": stack.name,
@@ -124,6 +131,59 @@ def ready_view(cluster: Cluster, manager: Engine, sessions: SessionPool) -> Clus
     """Return a view of the cluster without the nodes that are down."""
     view, down = cluster.view(sessions), down_nodes(cluster, manager)
     return replace(view, nodes=[node for node in view.nodes if node.name not in down])
+
+
+def _swarm_objects(engine: Engine) -> SwarmObjects:
+    with engine_errors():
+        return SwarmObjects(
+            engine.get("/services"),
+            [row for row in engine.get("/networks") if not is_removed(row)],
+            engine.get("/secrets"),
+            engine.get("/configs"),
+        )
+
+
+def _routing_mesh_warnings(cluster: Cluster, engine: Engine, stack: Stack) -> list[str]:
+    """Return a warning per service with ports in mode ingress, if a node's kernel lacks IPVS."""
+    ingress_ports = {
+        spec["Name"]: ports
+        for spec in stack.services
+        if (
+            ports := [
+                port
+                for port in spec["EndpointSpec"].get("Ports", ())
+                if port["PublishMode"] == "ingress"
+            ]
+        )
+    }
+    if not ingress_ports:
+        return []
+    try:
+        with SessionPool() as sessions:
+            lacking = lacking_features(ready_view(cluster, engine, sessions))
+    except NoAnswer:
+        return []  # The swarm can deploy without that node.
+    nodes = [
+        node
+        for features, names in lacking.items()
+        if any(feature.name == "IPVS" for feature in features)
+        for node in names
+    ]
+    return [
+        f"service {service} will not answer on port "
+        f"{', '.join(str(port.get('PublishedPort', port['TargetPort'])) for port in ports)}, "
+        f"because the kernel of {grouping.names(nodes)} lacks IPVS for the routing mesh; "
+        f"publish in mode host: {_in_host_mode(ports[0])}"
+        for service, ports in ingress_ports.items()
+        if nodes
+    ]
+
+
+def _in_host_mode(port: Mapping[str, Any]) -> str:
+    """Return the entry of a Compose file that publishes a port without the routing mesh."""
+    published = f", published: {port['PublishedPort']}" if "PublishedPort" in port else ""
+    protocol = "" if port["Protocol"] == "tcp" else f", protocol: {port['Protocol']}"
+    return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
 
 
 def _with_mtu(
