@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -19,7 +20,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
+from provision.agent import kernel
 from tests.integration.cluster.conftest import CommandLine
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
@@ -65,6 +68,58 @@ def consul_members(lab: CommandLine) -> list[int]:
     """Return the numbers of all nodes that Consul lists, in any state."""
     lines = lab.run("consul", "members").stdout.splitlines()[1:]
     return sorted(int(line.split()[0].rpartition("-")[2]) for line in lines)
+
+
+def test_deploy_finds_a_taken_port_and_a_missing_routing_mesh_before_it_creates_anything(
+    lab: CommandLine, tmp_path: Path
+) -> None:
+    file = tmp_path / "idle.yml"
+    file.write_text("services:\n  web: {image: none, ports: ['9001:80'], deploy: {replicas: 0}}")
+    deploy = ("deploy", "stack", "--detach", "-c", str(file))
+    output = lab.run(*deploy, "first").stdout
+    lacks_ipvs = "IPVS" in kernel.survey().lacking
+    assert ("published: 9001, mode: host}" in output.partition("Created")[0]) == lacks_ipvs
+    error = lab.run(*deploy, "second", expect=4).stderr
+    assert "idle.yml:2" in error
+    assert "first_web already publishes" in error
+    assert "second" not in lab.on(1, "docker network ls; docker service ls")
+    lab.on(1, "docker stack rm first")
+
+
+def test_the_documented_container_can_write_only_its_own_keys_in_consul(
+    lab: CommandLine, tmp_path: Path
+) -> None:
+    page = (Path(__file__).parents[4] / "docs" / "stacks.md").read_text()
+    section = page.partition("## Use Consul from a container")[2]
+    commands, compose = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)[:2]
+    function = f'provision() {{ "$0" -m provision --cluster {lab.cluster} "$@"; }}'
+    script = ["bash", "-eo", "pipefail", "-c", f"{function}\n{commands}", sys.executable]
+    subprocess.run(script, cwd=lab.folder, stdin=subprocess.DEVNULL, check=True, timeout=120)
+    # There is no registry, so the node's own program stands in for HashiCorp's image.
+    lab.on(
+        1,
+        "program=$(command -v consul); tar -ch $program $(ldd $program | grep -o '/[^ ]*') "
+        "| docker import - consul-client:1",
+    )
+    document = yaml.safe_load(compose)
+    greeter = document["services"]["greeter"]
+    greeter["image"] = "consul-client:1"
+    greeter["deploy"]["placement"] = {"constraints": [f"node.hostname == {lab.node(1)}"]}
+    document["services"]["other"] = {
+        **greeter,
+        "entrypoint": ["consul", "kv", "put", "other/greeting", "hello"],
+    }
+    file = tmp_path / "compose.yaml"
+    file.write_text(yaml.safe_dump(document))
+    lab.run("deploy", "stack", "--detach", "-c", str(file), "shop")
+    logs = "for s in greeter other; do docker service logs shop_$s 2>&1; done"
+    wait_until(
+        lambda: all(word in lab.on(1, logs, check=False) for word in ("Success", "denied")),
+        "Consul accepts one key and refuses the other",
+    )
+    assert lab.run("consul", "kv", "get", "-recurse", "shop/").stdout == "shop/greeting:hello\n"
+    lab.run("consul", "kv", "get", "other/greeting", expect=1)
+    lab.on(1, "docker stack rm shop && docker secret rm shop_consul_token")
 
 
 def test_tokens_are_masked_by_default_and_rotated_separately(lab: CommandLine) -> None:
