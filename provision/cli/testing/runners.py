@@ -117,7 +117,8 @@ class AnsibleRunner:
                 },
             )
             for report in sorted(Path(folder).glob("*.xml")):
-                suites = ET.parse(report).iter("testsuite")
+                # Only ansible-playbook writes to this private folder.
+                suites = ET.parse(report).iter("testsuite")  # nosec B314
                 recorder.plays += [_play(suite, is_rescued=not code) for suite in suites]
         return code
 
