@@ -39,7 +39,12 @@ class SwarmObjects:
 
 
 def check_stack(stack: Stack, swarm: SwarmObjects) -> None:
-    """Raise DataError for the first part of a stack that the swarm would refuse."""
+    """Raise DataError for the first part of a stack that the swarm would refuse.
+
+    A stack that a program has built has no lines to point to, and is left to the Engine.
+    """
+    if not stack.sections:
+        return
     for spec, section in _with_sections(stack, "services"):
         check_service(section, spec)
     _check_service_names(stack, swarm.services)

@@ -26,7 +26,8 @@ class Stack:
         networks, secrets, configs: ``{name, body}``. An object without a body must already exist.
         services: the Specs. They refer to networks, secrets and configs by name.
         warnings: messages about unset variables and ignored keys.
-        sections: per kind of object, the declaration of each object, in the same order.
+        sections: per kind of object, the declaration of each object, in the same order. It
+            is empty for a stack that does not come from files.
     """
 
     name: str
@@ -35,7 +36,9 @@ class Stack:
     configs: list[dict[str, Any]] = field(repr=False)
     services: list[dict[str, Any]]
     warnings: list[str]
-    sections: Mapping[str, Sequence[Section]] = field(repr=False, compare=False)
+    sections: Mapping[str, Sequence[Section]] = field(
+        default_factory=dict, repr=False, compare=False
+    )
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""

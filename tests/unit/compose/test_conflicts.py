@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from provision.compose import Stack
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.errors import DataError
 from tests.unit.compose.support import load
@@ -149,3 +150,11 @@ def test_objects_that_exist_or_have_a_driver_need_not_follow_the_rules_for_new_o
         secrets=[{"Spec": {"Name": "x"}}],
         networks=[{"Name": "st_default", "Scope": "swarm"}],
     )
+
+
+def test_a_stack_that_a_program_has_built_is_left_to_the_engine():
+    loaded = load("services: {a: {image: i, ports: ['80:80']}}", name="st")
+    swarm = SwarmObjects(services=[running("other_web", 80)])
+    with pytest.raises(DataError, match="already publishes"):
+        check_stack(loaded, swarm)
+    check_stack(Stack("st", loaded.networks, [], [], loaded.services, []), swarm)
