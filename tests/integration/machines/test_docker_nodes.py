@@ -294,7 +294,9 @@ def test_prepare_skips_a_subnet_that_another_cluster_takes_meanwhile(
     fresh_lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two clusters that are created at the same time may choose the same free subnet."""
-    first, second = list(subnets.candidates(fresh_lab.store.name))[:2]
+    # The clusters of other tests can take any real candidate, but never these.
+    first, second = map(subnets.parse, ("192.168.123.0/24", "192.168.124.0/24"))
+    monkeypatch.setattr(subnets, "candidates", lambda name: iter([first, second]))
     client = docker.from_env()
     other_network = client.networks.create(
         f"{fresh_lab.store.name}-other",
