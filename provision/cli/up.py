@@ -32,6 +32,8 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     Consul, and destroyed. If a service or container uses a volume on them, this needs
     --delete-volumes. `provision plan` shows all changes beforehand.
 
+    Other values of --cpus and --memory resize containers in place, and restart VMs one at a time.
+
     A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
     variables of an inventory apply to this and all later commands.
     """

@@ -89,6 +89,11 @@ class Plan:
         """Return the names of the nodes with this kind of change."""
         return [change.node for change in self.changes if change.verb == verb]
 
+    @property
+    def reboots(self) -> list[str]:
+        """Return the names of the nodes whose machines restart."""
+        return [change.node for change in self.changes if change.program == "machine"]
+
     def cost(self) -> str:
         """Return how the number of tolerated failures changes, or "" if it stays the same."""
         if self.old is None or len(self.old.managers) == len(self.new.managers):
@@ -214,6 +219,10 @@ def propose(
     server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
     refuse(preview, survey, install=install)
     inventory_plan.refuse(present, preview, survey)
+    restarting = {change.node for change in resizes if change.program}
+    resize.refuse_too_small(
+        preview, sessions, survey, [m for m in machines if m.name in restarting]
+    )
 
     states = {machine.name: machine.state for machine in machines} if present else {}
     before = present.declaration if present and (present.endpoints or states) else None
@@ -313,10 +322,10 @@ def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan
         if (change.node, change.program) in restarts or change in all_changes:
             continue
         all_changes.append(change)
-        if change.program == "docker":
+        if change.program in ("docker", "machine"):
             all_effects += restart.of_restart(survey, [change.node])
             all_effects += effects.of_temporary_containers(survey, change.node)
-    return replace(plan, changes=all_changes, effects=all_effects)
+    return replace(plan, changes=all_changes, effects=list(dict.fromkeys(all_effects)))
 
 
 def _with_unclaimed_servers(survey: Survey, cluster: Cluster) -> Survey:

@@ -92,6 +92,7 @@ def phases(*, has_consul: bool = True) -> list[Phase[UpContext]]:
         Phase("Node image", prepare_image),
         Phase("Machines", create_machines, changes=("create", "adopt", "start", "resize")),
         Phase("Connections", connect),
+        Phase("Restarts", restart_machines),
         Phase(software, install, changes=("configure", "restart")),
     ]
 
@@ -287,7 +288,7 @@ def prepare_image(context: UpContext, output: PhaseOutput) -> None:
 
 def create_machines(context: UpContext, output: PhaseOutput) -> None:
     """Resize, create and start machines, and issue the certificates of all nodes."""
-    resized = context.plan.nodes("resize")
+    resized = [name for name in context.plan.nodes("resize") if name not in context.plan.reboots]
     resize.apply(context.cluster, resized, output.progress)
     names = create_missing(context.cluster, context.specs, output.progress)
     stopped = context.plan.nodes("start")
@@ -327,6 +328,23 @@ def connect(context: UpContext, output: PhaseOutput) -> None:
     take_from_nodes(context.cluster, context.sessions, context.survey)
     port_restriction.apply(context.cluster, context.sessions, output.progress, context.survey)
     preflight.warn(context.cluster.store, view, output.progress)
+
+
+def restart_machines(context: UpContext, output: PhaseOutput) -> None:
+    """Resize the running VMs. Stopped ones have started by now, so the quorum is complete."""
+    plan = context.plan
+    # After an interruption at the last machine, the installation finishes its restart.
+    may_be_unfinished = not context.install and plan.old and resize.needs_restart(context.cluster)
+    if not (plan.reboots or may_be_unfinished):
+        return
+    operation = Operation(
+        context.cluster, context.sessions, lambda line: output.progress("", line), [output]
+    )
+    new = [*plan.nodes("create"), *plan.nodes("adopt")]
+    with convert_no_answer():
+        resize.apply_with_restarts(operation, plan.reboots, new=new, wait=context.wait)
+    if plan.reboots:
+        output.result = f"{len(plan.reboots)} resized"
 
 
 def install(context: UpContext, output: PhaseOutput) -> None:

@@ -254,7 +254,11 @@ class Driver(Protocol):
 
 @runtime_checkable
 class ResizingDriver(Protocol):
-    """Optional methods of a driver that can change the CPUs and the memory of existing machines."""
+    """Optional methods of a driver that can change the CPUs and the memory of existing machines.
+
+    If the driver has the attribute ``resize_needs_restart = True``, it gets only stopped machines
+    to resize.
+    """
 
     def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
         """Check that machines can have these sizes. Some may not exist yet. Change nothing.
@@ -265,5 +269,5 @@ class ResizingDriver(Protocol):
         ...
 
     def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
-        """Give a running or stopped machine the CPUs and the memory of ``spec``. Keep its data."""
+        """Give a machine the CPUs and the memory of ``spec``. Keep its data."""
         ...

@@ -84,5 +84,9 @@ def test_the_provider_docker_creates_a_node_at_its_address(tmp_path: Path) -> No
         output = lab.run("up", *provider, "--nodes", "1", "--no-install").stdout
         address = lab.on(1, "hostname -I").split()[-1]
         assert f"{lab.node(1)}  {address}" in output
+        lab.run("up", "--memory", "3072", "--no-install")
+        limit = ["docker", "inspect", "--format={{.HostConfig.Memory}}", lab.node(1)]
+        assert int(subprocess.check_output(limit)) == 3072 << 20
+        assert address in lab.on(1, "hostname -I").split()
     finally:
         lab.run("down", "--yes")

@@ -17,7 +17,8 @@ class Change:
             `bootstrap` makes, ``version`` a declared version that is not installed, and
             ``undeclared`` a server that is no longer in ``provision.yaml``.
         details: a description for users.
-        program: ``docker`` or ``consul``, if the change restarts that program.
+        program: ``docker`` or ``consul``, if the change restarts that program; ``machine`` if it
+            restarts the whole machine.
         setting: the name of the setting that changes, if it is a single one.
         old, new: its values, which must not be secret; None if it is not set.
     """

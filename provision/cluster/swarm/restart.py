@@ -116,8 +116,6 @@ def restart_engines(
 ) -> None:
     """Run a playbook that restarts Docker on one node after another.
 
-    Workers come first and the leader last, so that there is only one election.
-
     Raises:
         MachineError: a restart failed. Later nodes are unchanged.
     """
@@ -130,13 +128,16 @@ def restart_engines(
         n.name for n in nodes if n not in unfinished and _is_idle(survey.nodes.get(n.name))
     ]:
         operation.play(playbook, limit=idle)
-
-    def order(node: Node) -> tuple[bool, int]:
-        return node not in unfinished, _rank(survey.nodes.get(node.name))
-
-    for node in sorted((node for node in nodes if node.name not in idle), key=order):
+    for node in in_restart_order([n for n in nodes if n.name not in idle], survey, unfinished):
         with convert_no_answer(), out_of_service(operation, node, wait=wait):
             operation.play(playbook, limit=[node.name])
+
+
+def in_restart_order(
+    nodes: Sequence[Node], survey: Survey, unfinished: Collection[Node]
+) -> list[Node]:
+    """Put interrupted restarts first, and the leader last, so that there is only one election."""
+    return sorted(nodes, key=lambda n: (n not in unfinished, _rank(survey.nodes.get(n.name))))
 
 
 def resume(operation: Operation, names: Collection[str] = ()) -> None:

@@ -40,10 +40,14 @@ def require_room(container: Container, spec: MachineSpec) -> None:
         return
     with docker_errors(f"read the memory usage of {spec.name}", spec.name):
         statistics: Any = container.stats(stream=False, one_shot=True)
-    used = used_memory(statistics.get("memory_stats") or {})
+    require_memory(spec, used_memory(statistics.get("memory_stats") or {}))
+
+
+def require_memory(spec: MachineSpec, used: int) -> None:
+    """Raise UsageError unless a node's memory has room for the MiB that it uses or reserves."""
     if spec.memory < (needed := math.ceil(used * _HEADROOM)):
         raise UsageError(
-            f"{spec.name} uses {used} MiB of memory, so a limit of {spec.memory} MiB could kill "
+            f"{spec.name} needs {used} MiB of memory, so a limit of {spec.memory} MiB could kill "
             "its processes",
             hint=f"set memory to at least {needed}, or scale services down first",
         )

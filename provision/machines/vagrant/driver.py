@@ -8,8 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from provision.errors import MachineError, ProvisionError, UsageError
-from provision.machines import host_limits, subnets
-from provision.machines.docker.engine_host import check_shape
+from provision.machines import subnets
 from provision.machines.driver import (
     INCOMPLETE,
     ClusterSpec,
@@ -20,7 +19,7 @@ from provision.machines.driver import (
     Progress,
 )
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
-from provision.machines.vagrant import boxes, cloud_box, networks
+from provision.machines.vagrant import boxes, cloud_box, networks, sizes
 from provision.machines.vagrant import image as vagrant_image
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.options import (
@@ -67,6 +66,7 @@ class VagrantDriver:
     """
 
     name = "vagrant"
+    resize_needs_restart = True
 
     def __init__(self, options: Mapping[str, str] = {}) -> None:
         self._options = Options.parse(options)
@@ -101,12 +101,7 @@ class VagrantDriver:
         if problems := self.check():
             reason, _, fix = problems[0].partition("; ")
             raise MachineError(f"Vagrant cannot be used: {reason}", hint=fix)
-        check_shape(host_limits.size(), specs)
-        for spec in specs:
-            if spec.cpus != int(spec.cpus):
-                raise UsageError(
-                    f"{spec.name} cannot have {spec.cpus:g} CPUs", hint="use a whole number"
-                )
+        sizes.check(specs)
         folder = ShapeFolder(cluster)
         is_new = "public_key" not in (folder.read() or {})
         if is_new:  # a killed run may have reserved subnets for other options
@@ -132,19 +127,20 @@ class VagrantDriver:
                 subnets.address(subnets.parse(shape["subnet"]), spec.index)  # before a download
             box_names: dict[str | None, str] = {}
             for spec in specs:
-                entry = entries.get(spec.name)
+                entry, size = entries.get(spec.name), {}
                 if (
                     entry
                     and folder.host_keys(spec.name)
                     and self._exists(cluster, shape, spec.name)
                 ):
                     source = entry["box"], entry["box_url"]  # its image may be gone by now
+                    size = {key: entry[key] for key in ("cpus", "memory")}  # until it is resized
                 else:
                     if spec.image not in box_names:
                         box_names[spec.image] = _prepare_box(spec, shape["provider"], progress)
                     source = box_names[spec.image], None
                 console = folder.console(spec.name)
-                entries[spec.name] = machine_entry(spec, shape["subnet"], console, source)
+                entries[spec.name] = machine_entry(spec, shape["subnet"], console, source) | size
             shape["boot_timeout"] = self._options.boot_timeout
             shape["machines"] = sorted(entries.values(), key=lambda entry: int(entry["index"]))
             shape["public_key"] = cluster.public_key
@@ -222,6 +218,17 @@ class VagrantDriver:
         self._require_shape(cluster, name)
         if self._state(cluster, name) is MachineState.RUNNING:
             self._vagrant(cluster, name).halt(vm_name=name, force=kill)
+
+    def check_resize(self, cluster: ClusterSpec, specs: Sequence[MachineSpec]) -> None:
+        sizes.check(specs)
+        names = {spec.name for spec in specs}
+        for status in self._vagrant(cluster).status():
+            if status.name in names:
+                sizes.refuse_suspended(status.name, status.state)
+
+    def resize(self, cluster: ClusterSpec, spec: MachineSpec) -> None:
+        with self._shape_lock:
+            sizes.change(ShapeFolder(cluster), self._require_shape(cluster, spec.name), spec)
 
     def destroy(self, cluster: ClusterSpec, name: str) -> None:
         folder = ShapeFolder(cluster)

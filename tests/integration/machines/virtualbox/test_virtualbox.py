@@ -128,6 +128,17 @@ def test_the_machine_has_its_name_address_disk_and_only_the_clusters_key(virtual
 
 
 @pytest.mark.long
+def test_up_restarts_the_machine_with_a_new_size(virtualbox):
+    virtualbox.provision("ssh", NODE, "echo precious > /srv/data")
+    virtualbox.provision("up", "--cpus", "2", "--memory", "1536", "--no-install")
+    settings = virtualbox.manage("showvminfo", NODE, "--machinereadable").splitlines()
+    assert {"cpus=2", "memory=1536"} <= set(settings)
+    data, _, kib, _ = virtualbox.provision("ssh", NODE, "head -qn1 /srv/data /proc/meminfo").split()
+    assert data == "precious"
+    assert int(kib) > 1 << 20
+
+
+@pytest.mark.long
 def test_down_removes_machines_disks_and_networks(virtualbox):
     virtualbox.provision("down", "--yes")
     for kind in ("vms", "hdds", "hostonlyifs"):

@@ -134,6 +134,33 @@ def test_an_existing_machine_keeps_its_box_and_needs_no_image(
     assert [entry["box"] for entry in folder.read()["machines"]] == ["debian/bookworm64"]
 
 
+def test_a_machine_keeps_its_size_until_it_is_resized(cluster: ClusterSpec, fakes: Fakes) -> None:
+    specs = [MachineSpec(f"lab-node-{index}", index, 1, 768) for index in (1, 2)]
+    driver = prepared_driver(cluster, *(spec.name for spec in specs))
+    for spec in specs:
+        ShapeFolder(cluster).pin(spec.name, [KEY])
+    fakes.answer("vagrant status", status(lab_node_1="running", lab_node_2="shutoff"))
+    driver.check_resize(cluster, specs)
+    driver.prepare(cluster, specs, quiet)
+    driver.resize(cluster, specs[1])
+    assert [machine.memory for machine in driver.machines(cluster)] == [512, 768]
+
+
+@pytest.mark.parametrize(
+    ("state", "cpus", "memory", "message"),
+    [
+        ("saved", 1, 768, "is suspended"),
+        ("running", 0.5, 768, "cannot have 0.5 CPUs"),
+        ("running", 1, 10**8, "this host has"),
+    ],
+)
+def test_an_impossible_resize_is_refused(cluster, fakes, state, cpus, memory, message) -> None:
+    driver = prepared_driver(cluster, "lab-node-1")
+    fakes.answer("vagrant status", status(lab_node_1=state))
+    with pytest.raises(UsageError, match=message):
+        driver.check_resize(cluster, [MachineSpec("lab-node-1", 1, cpus, memory)])
+
+
 def test_a_cluster_without_a_box_releases_its_subnet(cluster: ClusterSpec, fakes: Fakes) -> None:
     driver = VagrantDriver({"provider": "libvirt"})
     with pytest.raises(UsageError, match=r"gone\.qcow2 does not exist"):
