@@ -117,6 +117,7 @@ class Watch:
         if self._engine.version < (1, 41):
             raise ModuleFailed("waiting for services needs Docker Engine 20.10 or newer")
         services = self._engine.get("/services", {"filters": dict(self._query), "status": True})
+        services.sort(key=lambda service: service["Spec"]["Name"])  # The Engine's order is random.
         self._discount_lost_tasks(services)
         # The list lacks UpdateStatus on some Engines.
         return [

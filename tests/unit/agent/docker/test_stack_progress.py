@@ -103,3 +103,16 @@ def test_a_task_on_a_node_that_is_down_does_not_count(fake: FakeEngine) -> None:
     lines: list[str] = []
     convergence.Watch(Engine(fake.host), "stack st", {}, []).wait(0, lines.append)
     assert lines == []  # There is nothing to wait for.
+
+
+def test_another_order_of_the_same_services_is_no_progress(fake: FakeEngine) -> None:
+    def listing(names, running):
+        status = {"RunningTasks": running, "DesiredTasks": 1}
+        return [{"ID": n, "Spec": {**SERVICE, "Name": n}, "ServiceStatus": status} for n in names]
+
+    listings, lines = iter([listing("ba", 0), listing("ab", 0), listing("ab", 1)]), []
+    fake.answers["GET", "/services"] = (200, lambda body: next(listings))
+    for row in listing("ab", 0):
+        fake.answers["GET", f"/services/{row['ID']}"] = (200, row)
+    convergence.Watch(Engine(fake.host), "stack", {}, ()).wait(60, lines.append)
+    assert lines == ["a: 0/1; b: 0/1\n", "all tasks are running\n"]
