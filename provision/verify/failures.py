@@ -39,7 +39,10 @@ def describe_import(file: Path, error: BaseException) -> tuple[Location, str]:
         reason = f"{type(error).__name__}: {error.msg}"
     elif frames:
         at, source = Location(at.file, frames[-1].lineno or 0), frames[-1].line or ""
-    return at, f"{at}: {reason}\n  {source.strip()}".rstrip()
+    text = f"{at}: {reason}\n  {source.strip()}".rstrip()
+    if isinstance(error, KeyError) and error.args == ("MOLECULE_INVENTORY_FILE",):
+        text += '\nhint: write `testinfra_hosts = ["all"]` instead, or list nodes or groups there'
+    return at, text
 
 
 def describe_stop(error: BaseException) -> tuple[Location, str]:

@@ -205,3 +205,9 @@ def test_a_failure_does_not_reveal_the_other_variables(
 def test_a_failure_does_not_reveal_the_fields_of_the_cluster(run: Run) -> None:
     (result,) = run("def test_a(cluster): assert cluster is None\n").results
     assert "(assert <cluster of web-1, web-2, db-1> is None)" in result.message
+
+
+def test_the_header_of_a_molecule_test_gets_a_hint(run: Run) -> None:
+    (result,) = run("import os\nos.environ['MOLECULE_INVENTORY_FILE']\n").results
+    line = result.message.split("`")[1]
+    assert [result.outcome for result in run(f"{line}\n{PASSING}").results] == ["passed"] * 3
