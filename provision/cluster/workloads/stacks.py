@@ -22,6 +22,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.engines import engine_errors, manager_of
 from provision.cluster.network_check import overlay_mtu
 from provision.cluster.preflight import lacking_features
+from provision.cluster.workloads.local_volumes import volume_warnings
 from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.sources import in_first_folder
@@ -91,8 +92,11 @@ def deploy(
             accept connections.
     """
     engine = manager_of(cluster)[1]
-    check_stack(stack, _swarm_objects(engine))
-    for warning in _routing_mesh_warnings(cluster, engine, stack):
+    objects = _swarm_objects(engine)
+    check_stack(stack, objects)
+    with engine_errors():
+        warnings = list(volume_warnings(engine, stack, objects.services))
+    for warning in (*warnings, *_routing_mesh_warnings(cluster, engine, stack)):
         progress(f"warning: {warning}")
     args = SPEC.validate(
         {
