@@ -71,6 +71,8 @@ def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tup
     def names(selected: Iterable[NodeStatus]) -> str:
         return grouping.names(node.name for node in selected)
 
+    if nodes and all(node.state == "stopped" for node in nodes):
+        return "provision start", f"start {names(nodes)}, and wait until the cluster works"
     if stopped := names(node for node in nodes if node.state != "running"):
         return "provision up", f"start or create {stopped}, and install what is missing"
     if silent := names(node for node in nodes if node.problem):

@@ -84,7 +84,8 @@ def test_status_shows_a_fault_or_a_finding_of_all_nodes_once(
     stopped = [replace(node, state="stopped") for node in NODES]
     text = command(status_of(tmp_path, stopped), "status")
     assert "n1 is stopped (same for 29 more: n2 to n30)" in text
-    assert "start or create n1 to n30" in text
+    assert "provision start" in text
+    assert "start n1 to n30" in text
     findings = [*(Finding(name, "is down") for name in NAMES), Finding("n9", "is drained")]
     text = command(status_of(tmp_path, NODES, *findings), "status")
     assert "FAIL  n1 is down (same for 29 more: n2 to n30)\nFAIL  n9 is drained" in text
