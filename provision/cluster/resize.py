@@ -132,13 +132,16 @@ def apply_with_restarts(
     nodes = [cluster.node(name) for name in names]
     for node in in_restart_order(nodes, look_at(operation, names), unfinished):
         with out_of_service(operation, node, wait=wait):
-            operation.progress(f"note: {node.name}: restarting with its new size")
+            operation.progress(f"{node.name}: shutting down")
             operation.sessions.reset(cluster.target(node.name))
             cluster.driver.stop(cluster.spec, node.name)
-            apply(cluster, [node.name], lambda name, line: operation.progress(f"{name}: {line}"))
+            apply(cluster, [node.name], lambda machine, line: None)
+            operation.progress(f"{node.name}: starting with its new size")
             cluster.endpoints[node.name] = cluster.driver.start(cluster.spec, node.name)
             cluster.save()
+        operation.progress(f"note: {node.name}: resized")
         for check in checks:
+            operation.progress(f"waiting: {check.description}")
             if findings := check.settle(_view_without(operation, new), SETTLE_TIMEOUT):
                 raise MachineError(
                     f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after this node's restart:"
