@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+import urllib.request
 
 import pytest
 from xdist.remote import Producer
@@ -17,6 +18,11 @@ register_profiles()
 # Tests must not use the user's own clusters.
 STATE = tempfile.mkdtemp(prefix="provision-tests-")
 os.environ["XDG_STATE_HOME"] = STATE
+
+
+def pytest_runtest_setup() -> None:
+    # urlopen keeps the proxies of its first call, which may be those of an earlier test.
+    urllib.request.install_opener(None)
 
 
 def pytest_unconfigure() -> None:
