@@ -26,8 +26,9 @@ _REQUIRED_STEP = (1, 10)
 
 
 def numbers(version: str) -> tuple[int, ...]:
-    """Return the numbers of a version, for comparisons."""
-    return tuple(int(part) for part in re.findall(r"\d+", version)[:3])
+    """Return the numbers of a version, for comparisons, without an epoch and a suffix."""
+    match = re.search(r"(?:\d+:)?(\d+(?:\.\d+){0,2})", version)
+    return tuple(map(int, match[1].split("."))) if match else ()
 
 
 def require_valid(version: str) -> None:

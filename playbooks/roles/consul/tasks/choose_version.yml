@@ -15,7 +15,8 @@
            not consul_requested and consul_source != 'file'
            or consul_remembered | length > 0 and (
              consul_source in ['auto', 'distribution']
-             or consul_requested | length > 0 and consul_requested is version(consul_cluster.version, '<')
+             or consul_requested | length > 0
+               and consul_requested | regex_replace(consul_suffix, '') is version(consul_cluster_number, '<')
                and (consul_source in ['release', 'mirror'] or consul_cluster.upgraded | default(false)))) }}
 
 # Only the source auto can still become the distribution, if the release cannot be downloaded.
@@ -57,12 +58,17 @@
     quiet: true
   vars:
     consul_old: "{{ consul_installed_version or consul_cluster.version }}"
+    consul_old_number: "{{ consul_installed_version or consul_cluster_number }}"
+    # Releases that appeared after consul_release_series was written.
+    consul_later_series: >-
+      {{ [consul_chosen_number.split('.')[0]] | product(range([consul_chosen_number.split('.')[1] | int, 100] | min))
+         | map('join', '.') | list }}
     consul_skipped: >-
-      {{ consul_release_series | select('version', consul_old, '>')
+      {{ (consul_release_series + consul_later_series) | unique | select('version', consul_old_number, '>')
          | select('version', consul_chosen_number | regex_replace('[.]\d+$', ''), '<') | list }}
     consul_obstacle: >-
       {{ 'An older version may be unable to read its data. Request ' ~ consul_old ~ ' or later.'
-           if consul_chosen_number is version(consul_old, '<')
+           if consul_chosen_number is version(consul_old_number, '<')
          else 'HashiCorp supports no upgrade that skips 1.10, or more than one release. These are in between: '
            ~ consul_skipped | join(', ') ~ '.' if consul_skipped | length > 1 or '1.10' in consul_skipped
          else 'Set consul_source to release to upgrade it.' if consul_source == 'auto' and consul_installed_version

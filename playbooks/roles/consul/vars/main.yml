@@ -31,10 +31,10 @@ consul_file_version: >-
 consul_staging_directory: /usr/local/lib/consul-file
 
 consul_newest_in_play: >-
-  {% set newest = namespace(version='') -%}
+  {% set newest = namespace(number='0', version='') -%}
   {% for text in ansible_play_hosts | map('extract', hostvars) | map(attribute='consul_version_output.stdout', default='') -%}
-  {% for number in text | regex_findall('^Consul v([0-9.]+)') if number is version(newest.version or '0', '>') -%}
-  {% set newest.version = number %}{% endfor %}{% endfor %}{{ newest.version }}
+  {% for number, suffix in text | regex_findall('^Consul v([0-9.]+)([A-Za-z0-9.+-]*)') if number is version(newest.number, '>') -%}
+  {% set newest.number = number %}{% set newest.version = number ~ suffix %}{% endfor %}{% endfor %}{{ newest.version }}
 
 # The version of Debian bullseye's package. Later releases of Debian have none.
 consul_debian_version: 1.8.7
@@ -44,8 +44,10 @@ consul_release_series: [
   "1.8", "1.9", "1.10", "1.11", "1.12", "1.13", "1.14", "1.15", "1.16", "1.17", "1.18", "1.19", "1.20", "1.21", "1.22",
   "2.0", "2.1"]
 
-# "1.21.5+ent" becomes "1.21.5".
-consul_chosen_number: "{{ consul_chosen_version | regex_replace('[+-].*', '') }}"
+# Only numbers are compared, so "1.21.5+ent" becomes "1.21.5". The suffix selects the download.
+consul_suffix: "[+-].*"
+consul_chosen_number: "{{ consul_chosen_version | regex_replace(consul_suffix, '') }}"
+consul_cluster_number: "{{ consul_cluster.version | regex_replace(consul_suffix, '') }}"
 
 consul_download_url: "{{ consul_mirror_url if consul_source == 'mirror' and consul_mirror_url else consul_release_url }}"
 

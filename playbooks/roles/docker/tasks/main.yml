@@ -52,7 +52,7 @@
   when:
     - docker_wanted_version | length > 0 and docker_installed_version != '0'
     - docker_source in ['auto', docker_node_source]
-    - not (docker_installed_version ~ '.').startswith(docker_wanted_version | regex_replace('[^0-9.].*', '') ~ '.')
+    - not docker_has_wanted_version | bool
 
 # If the kernel uses AppArmor, Docker cannot start containers without apparmor_parser, which its package only
 # recommends.

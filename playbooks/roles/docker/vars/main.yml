@@ -17,6 +17,8 @@ docker_packages_of_source:
 
 docker_engine_package: "{{ 'docker-ce' if docker_chosen_source == 'docker-ce' else 'docker.io' }}"
 docker_wanted_version: "{{ docker_version | string | regex_replace('[.*]+$', '') }}"
+docker_has_wanted_version: >-
+  {{ (docker_installed_version ~ '.').startswith(docker_wanted_version | regex_replace('^[0-9]+:|[^0-9.].*', '') ~ '.') }}
 
 # The cluster's version is only a preference, because a newer system may have no packages of it.
 docker_preferred_version: >-
