@@ -7,6 +7,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from provision.access.view import ClusterView, Finding, Node
+from provision.resources import resource
 from provision.verify.checks.base import Check, check
 
 ENGINE_PORT = 2376
@@ -27,7 +28,11 @@ def tls(view: ClusterView) -> Iterator[Finding]:
 def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
     port = connect(view, node, ENGINE_PORT, "/_ping")
     hint = f"run `provision machine regenerate-certs {node.name}`"
-    if port.get("closed"):
+    if port.get("closed"):  # That is correct with another port, or with `docker_tls: false`.
+        script = resource("playbooks", "roles", "docker", "files", "closed-ports").read_text()
+        for number in view.output(node, "sh", "-c", script, action="list its ports").split():
+            problem = f"does not listen on Docker's port {number}"
+            yield Finding(node.name, problem, hint="run `provision up`, which restarts its Docker")
         return
     if error := port.get("error"):
         yield Finding(node.name, f"does not use TLS on port {ENGINE_PORT}", str(error), hint)

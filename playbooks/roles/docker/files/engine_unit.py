@@ -149,7 +149,8 @@ def run(*command, text=None, timeout=START_TIMEOUT):
 
 def reload_units():
     """Let the next start of Docker use the new units, whoever causes it."""
-    if run("systemctl", "is-active", "--quiet", "docker.socket")[0]:
+    # systemd also keeps the old files of a unit that is stopped.
+    if unit_files("docker.service"):
         run("systemctl", "daemon-reload")
         if not pid():
             run("systemctl", "stop", "docker.socket")

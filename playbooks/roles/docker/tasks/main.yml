@@ -95,9 +95,11 @@
 
     # Docker writes its PID file when it starts. Comparing file times also detects changes from an interrupted run.
     - name: Compare the running Docker with its configuration  # noqa: command-instead-of-module
-      ansible.builtin.shell: >-
-        systemctl is-active --quiet docker.service || exit 3;
-        find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid 2>/dev/null; exit 0
+      ansible.builtin.shell:
+        cmd: |
+          systemctl is-active --quiet docker.service || exit 3
+          find {{ docker_configuration | join(' ') }} -cnewer /var/run/docker.pid 2>/dev/null
+          {{ lookup('ansible.builtin.file', role_path ~ '/files/closed-ports') }}
       register: docker_outdated
       changed_when: false
       failed_when: false

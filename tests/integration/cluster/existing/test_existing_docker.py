@@ -211,3 +211,25 @@ def test_down_leaves_the_swarm_and_gives_the_configuration_back(
     assert "shop" in c.run("docker service ls")
     b.run(RESTART)
     assert not is_reachable(b, 2376)
+
+
+def test_a_stopped_docker_opens_its_port_and_a_closed_port_is_repaired(
+    cluster: CommandLine, servers: list[Server]
+) -> None:
+    server = servers[1]
+    server.run("docker swarm leave --force && systemctl stop docker.socket docker.service")
+    cluster.run("up", "--yes", *options(cluster, server))
+    assert is_reachable(server, 2376)
+    cluster.run("bootstrap")
+
+    # Docker starts after its files were written, but with the unit that systemd has read before.
+    folder = "/etc/systemd/system/docker.socket.d"
+    server.run(
+        f"set -e; systemctl stop docker.socket docker.service; mv {folder} /root/socket; "
+        f"systemctl daemon-reload; mv /root/socket {folder}; systemctl start docker"
+    )
+    assert not is_reachable(server, 2376)
+    findings = "".join(cluster.verify("-k", "tls", expect=2).values())
+    assert "does not listen on Docker's port 2376" in findings
+    cluster.run("up")
+    assert is_reachable(server, 2376)
