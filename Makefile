@@ -84,7 +84,7 @@ ansible-targets: test-prerequisites ## Run ansible-core's integration targets wi
 	$(PYTHON) -m tests.compat.integration_targets $(TARGETS)
 
 node-image: test-prerequisites
-	$(PROVISION) image bake
+	$(PROVISION) image bake -e "$$($(PYTHON) -m tests.software)"
 
 integration: node-image ## Run the tests on real nodes
 	$(PYTEST_ON_NODES) -m "not long" tests/integration

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from tests import forked
+from tests.software import with_software
 
 
 def provision(
@@ -27,7 +28,8 @@ def provision(
     # The command stores its clusters in this folder.
     (folder / ".provision").mkdir(mode=0o700, exist_ok=True)
     environment = {**os.environ, "NO_COLOR": "1", **(env or {})}
-    result = forked.run(arguments, cwd=folder, env=environment, timeout=timeout)
+    command = with_software(arguments, folder / ".provision")
+    result = forked.run(command, cwd=folder, env=environment, timeout=timeout)
     if expect is not None:
         assert result.returncode == expect, (
             f"provision {' '.join(arguments)}: exit code {result.returncode}, not {expect}\n"

@@ -23,6 +23,7 @@ from provision.machines.store import ClusterStore
 from provision.transport.target import Target
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.journals import journals
+from tests.software import SOFTWARE
 
 FILE_ORDER = (
     "integration/machines/virtualbox/",
@@ -141,7 +142,7 @@ def print_progress(machine: str, line: str) -> None:
 
 def image_with_docker() -> str:
     """Return the node image in which Docker and Consul are installed but not running."""
-    return bake("bookworm", {}, progress=print_progress).image
+    return bake("bookworm", SOFTWARE, progress=print_progress).image
 
 
 START_DOCKER = """

@@ -8,6 +8,7 @@ from pathlib import Path
 import docker
 import pytest
 
+from tests import software
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 from tests.integration.conftest import image_with_docker
@@ -28,8 +29,7 @@ def test_up_needs_neither_package_lists_nor_the_image_until_something_is_missing
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     engine, image = docker.from_env(), f"127.0.0.1:1/{cluster.cluster}:1"
     engine.images.get(image_with_docker()).tag(image)
-    variables = ("docker_source=distribution", "consul_source=distribution", "consul_dns=true")
-    up = ("up", "--nodes", "1", "--driver", "docker", "-e", " ".join(variables))
+    up = ("up", "--nodes", "1", "--driver", "docker", *software.OPTIONS, "-e", "consul_dns=true")
     try:
         try:
             cluster.run(*up, "--image", image)

@@ -19,6 +19,7 @@ from provision.errors import Unreachable, UsageError
 from provision.machines import ssh_files
 from provision.machines.docker.driver import DockerDriver
 from provision.machines.store import ClusterStore
+from tests.software import SOFTWARE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario]
 
@@ -46,7 +47,9 @@ def created(tmp_path_factory: pytest.TempPathFactory) -> Iterator[api.Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(tmp_path_factory.mktemp("project"))
         patch.setenv("PROVISION_DIR", str(tmp_path_factory.mktemp("state")))
-        cluster = api.create_cluster(f"api-{os.getpid()}", nodes=1, driver="docker")
+        cluster = api.create_cluster(
+            f"api-{os.getpid()}", nodes=1, driver="docker", variables=SOFTWARE
+        )
         try:
             yield cluster
         finally:
@@ -135,7 +138,7 @@ def test_create_never_takes_over_a_cluster(
         (tmp_path / "lost").rename(directory)
     monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "other"))
     with pytest.raises(UsageError):
-        api.create_cluster(created.name, nodes=1, driver="docker")
+        api.create_cluster(created.name, nodes=1, driver="docker", variables=SOFTWARE)
     assert containers(created.name) == before
 
 
@@ -181,7 +184,10 @@ def test_ctrl_c_during_the_creation_leaves_no_machine(tmp_path: Path, monkeypatc
             names.append("created")
 
     monkeypatch.setattr(DockerDriver, "create", interrupt_and_create)
-    with pytest.raises(KeyboardInterrupt), api.throwaway_cluster(nodes=1, driver="docker"):
+    with (
+        pytest.raises(KeyboardInterrupt),
+        api.throwaway_cluster(nodes=1, driver="docker", variables=SOFTWARE),
+    ):
         pass
     assert names[1:] == ["created"]
     assert containers(names[0]) == []

@@ -59,6 +59,8 @@ def online(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Online]:
     ):
         environment.setenv("PROVISION_REGISTRY", f"{address}/library")
         variables = {
+            "docker_source": "auto",
+            "consul_source": "auto",
             "docker_version": docker_packages()[-1].name.split("_")[1].partition(".")[0],
             "docker_repository_url": f"{url}/linux",
             # This is the default since Engine 29.

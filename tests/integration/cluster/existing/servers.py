@@ -13,15 +13,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
 
-from provision.cluster.images.bake import bake
 from provision.waiting import attempts
-from tests import data_keepers
+from tests import data_keepers, software
 from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
-from tests.integration.conftest import RealNode, new_lab, print_progress
+from tests.integration.conftest import RealNode, image_with_docker, new_lab
 
 T = TypeVar("T")
 
-PACKAGES = ("-e", "consul_source=distribution", "-e", "docker_source=distribution")
+PACKAGES = software.OPTIONS
 """Options of `up` that select the software of the servers, so that nothing is downloaded."""
 
 SMALL = ("--driver", "docker", "--cpus", "1", "--memory", "1024", *PACKAGES)
@@ -87,9 +86,7 @@ def server_image() -> str:
 
     Set ``TEST_SERVER_IMAGE`` to a baked image to avoid a new bake after each change of a role.
     """
-    variables = dict(option.split("=") for option in PACKAGES[1::2])
-    image = os.environ.get("TEST_SERVER_IMAGE")
-    return image or bake("bookworm", variables, progress=print_progress).image
+    return os.environ.get("TEST_SERVER_IMAGE") or image_with_docker()
 
 
 def set_up_servers(servers: Sequence[Server]) -> None:
