@@ -11,19 +11,26 @@ chmod 0644 /etc/dpkg/dpkg.cfg.d/provision
 # downloaded packages.
 rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*
 
-# These units manage devices, terminals and kernel modules, which a container does not have.
+# These units manage devices, terminals and the kernel, which belong to the host. If binfmt_misc is
+# mounted, systemd deletes all of the host's entries when the node starts or stops.
 mkdir -p /etc/systemd/system /etc/tmpfiles.d
 for unit in systemd-udevd.service systemd-udevd-control.socket systemd-udevd-kernel.socket \
     systemd-udev-trigger.service systemd-udev-settle.service getty.target console-getty.service \
     systemd-logind.service systemd-firstboot.service systemd-remount-fs.service \
     systemd-modules-load.service modprobe@.service dev-hugepages.mount sys-kernel-config.mount \
     sys-kernel-debug.mount sys-kernel-tracing.mount sys-fs-fuse-connections.mount \
-    e2scrub_reap.service e2scrub_all.timer; do
+    e2scrub_reap.service e2scrub_all.timer systemd-binfmt.service binfmt-support.service \
+    proc-sys-fs-binfmt_misc.automount proc-sys-fs-binfmt_misc.mount \
+    systemd-journald-audit.socket; do
     ln -sf /dev/null "/etc/systemd/system/$unit"
 done
 ln -sf /lib/systemd/system/multi-user.target /etc/systemd/system/default.target
 # /run/nologin exists until the boot has finished, and prevents logins of users other than root.
 ln -sf /dev/null /etc/tmpfiles.d/systemd-nologin.conf
+
+# The kernel's log is the host's.
+mkdir -p /usr/lib/systemd/journald.conf.d
+printf '[Journal]\nReadKMsg=no\n' > /usr/lib/systemd/journald.conf.d/provision.conf
 
 # provision-node-init creates a new identity when a node boots for the first time.
 : > /etc/machine-id

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -118,6 +119,27 @@ def test_a_node_cannot_set_the_hosts_clock(shared_lab: Any) -> None:
             cap_add=["SYS_TIME"],
             security_opt=[f"seccomp={capabilities.seccomp_profile().read_text()}"],
         )
+
+
+def test_a_node_can_write_only_its_own_kernel_settings(shared_lab: Any) -> None:
+    """This test writes nothing. `make test-ordinary` tries that, on privileged nodes in a VM."""
+    (node,) = shared_lab.nodes
+    script = "find /proc/sys /proc/irq /sys/kernel/mm /sys/module -type f -writable"
+    paths = ssh(shared_lab.store.ssh_config, node.name, script).split()
+    own = r"/proc/sys/(net/|fs/mqueue/|kernel/(hostname|domainname|msg|sem|shm))"
+    assert [path for path in paths if not re.match(own, path)] == []
+    assert {"/proc/sys/net/ipv4/ip_forward", "/proc/sys/kernel/shmmax"} <= set(paths)
+
+
+def test_a_node_leaves_binfmt_misc_alone(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
+    script = "systemctl is-enabled systemd-binfmt; grep binfmt_misc /proc/mounts || true"
+    assert ssh(shared_lab.store.ssh_config, node.name, script) == "masked\n"
+
+
+def test_a_user_namespace_in_a_node_can_mount_proc(shared_lab: Any) -> None:
+    (node,) = shared_lab.nodes
+    ssh(shared_lab.store.ssh_config, node.name, "unshare -r --pid --fork --mount-proc true")
 
 
 def test_a_restarted_node_keeps_its_address_identity_and_data(shared_lab: Any) -> None:
