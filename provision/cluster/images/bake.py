@@ -71,6 +71,7 @@ they may be secrets, so they are applied on each node."""
 
 _ROLES = ("docker", "consul")
 _SOURCES = (("playbooks", "install.yml"), ("images", "node", "forget-identity.sh"))
+_IGNORED = re.compile(r"^README|^\.|(^|/)(__pycache__/|\.DS_Store$)|(~|\.swp)$")
 _MEMORY = 2048
 _FALLBACK_SUFFIX = "-fallback"
 _UNBAKED_WARNING = (
@@ -354,8 +355,13 @@ def _fingerprint(base: str, variables: Mapping[str, Any], roles: Mapping[str, Pa
     sources: dict[tuple[str, ...], Path] = {parts: resource(*parts) for parts in _SOURCES}
     sources |= {(role,): roles.get(role) or resource("playbooks", "roles", role) for role in _ROLES}
     for parts, root in sources.items():
-        files = [root] if root.is_file() else sorted(p for p in root.rglob("*") if p.is_file())
-        for file in files:
+        for file in [root] if root.is_file() else _role_files(root):
             name = "/".join([*parts, *file.relative_to(root).parts])
             digest.update(f"{name}\0".encode() + file.read_bytes() + b"\0")
     return digest.hexdigest()[:12]
+
+
+def _role_files(role: Path) -> list[Path]:
+    """Return a role's files, except documentation and what installers and editors leave there."""
+    files = sorted(path for path in role.rglob("*") if path.is_file())
+    return [path for path in files if not _IGNORED.search(path.relative_to(role).as_posix())]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import compileall
 import shutil
 import threading
 from collections.abc import Iterator
@@ -158,3 +159,12 @@ def test_an_edited_copy_of_a_role_gets_its_own_image(bakery: Bakery, tmp_path: P
     edited = bakery.bake(roles=roles)
     assert edited.is_new
     assert edited.image != shipped
+
+
+def test_byte_code_and_documentation_need_no_other_image(bakery: Bakery, tmp_path: Path) -> None:
+    role = Path(shutil.copytree(resource("playbooks", "roles", "docker"), tmp_path / ".venv/role"))
+    compileall.compile_dir(role, quiet=1, force=True)
+    (role / "README.md").write_text("changed")
+    assert bakery.bake(roles={"docker": role}).image == bakery.bake().image
+    (role / "files" / "README.md").write_text("A task can copy this file.")
+    assert bakery.bake(roles={"docker": role}).is_new
