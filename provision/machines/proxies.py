@@ -48,6 +48,19 @@ def apt_options() -> list[str]:
     return [f'{name} "{url}"' for name, url in _apt_proxies().items() if "@" not in url]
 
 
+def apt_proxy(url: str) -> str:
+    """Return the proxy through which apt on this machine gets a URL, or ""."""
+    parts, options, variables = urlsplit(url), _apt_proxies(), download_proxies() or {}
+    host, schemes = parts.hostname or "", (parts.scheme, "http")
+    exceptions = variables.get("no_proxy", "").replace(",", " ").split()
+    proxies = [options.get(f"Acquire::{scheme}::Proxy::{host}") for scheme in schemes]
+    if not host.endswith(tuple(exceptions)):
+        proxies += [options.get(f"Acquire::{scheme}::Proxy") for scheme in schemes]
+        proxies += [variables.get(f"{scheme}_proxy") for scheme in schemes]
+    proxy = next(filter(None, proxies), "")
+    return "" if proxy in ("DIRECT", "false") else proxy
+
+
 def is_on_loopback(url: str) -> bool:
     """Return whether only programs on this machine can reach a proxy."""
     host = urlsplit(url if "://" in url else f"//{url}").hostname or ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from datetime import UTC, date, datetime
 
 from provision.errors import UsageError, did_you_mean
 
@@ -11,6 +12,12 @@ RELEASES: Mapping[str, str] = {"bullseye": "11", "bookworm": "12", "trixie": "13
 """Maps the codenames of supported releases to their versions."""
 
 DEFAULT_RELEASE = "bookworm"
+
+_END_OF_SUPPORT = {
+    "bullseye": date(2026, 8, 31),
+    "bookworm": date(2028, 6, 30),
+    "trixie": date(2030, 6, 30),
+}
 
 
 def release(text: str) -> str:
@@ -28,6 +35,11 @@ def release(text: str) -> str:
         f"nodes cannot run Debian {text!r}",
         hint=did_you_mean(name, RELEASES) or f"use one of: {releases}",
     )
+
+
+def has_ended(codename: str) -> bool:
+    """Return whether Debian's long-term support has ended, so that mirrors may drop a release."""
+    return datetime.now(UTC).date() > _END_OF_SUPPORT.get(codename, date.max)
 
 
 def is_codename(image: str) -> bool:

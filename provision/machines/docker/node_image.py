@@ -8,11 +8,18 @@ import os
 import platform
 import re
 import shutil
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from provision.errors import MachineError, UsageError
-from provision.machines.debian_sources import Mirror, host_mirror
+from provision.machines.debian_sources import (
+    AUTHORITIES,
+    Mirror,
+    archive_mirror,
+    host_mirror,
+    possible_mirrors,
+)
 from provision.machines.docker.engine import Engine, docker_errors
 from provision.machines.driver import Progress
 from provision.machines.filelock import file_lock
@@ -20,8 +27,10 @@ from provision.machines.installing import how_to_install
 from provision.machines.mmdebstrap import build_root
 from provision.machines.places import cache_directory
 from provision.machines.proxies import apt_options, download_proxies
-from provision.machines.releases import DEFAULT_RELEASE, is_codename
+from provision.machines.release_file import host_authorities
+from provision.machines.releases import DEFAULT_RELEASE, has_ended, is_codename
 from provision.resources import resource
+from provision.terminal import clean
 
 REPOSITORY = "provision-node"
 LABEL = "provision.node"
@@ -41,9 +50,11 @@ _ARCHITECTURES = {"amd64": "x86_64", "arm64": "aarch64"}
 """Maps the names that Podman and macOS use to those of Docker and Linux."""
 _CONFIGURATION = ("ENV", "LABEL", "ENTRYPOINT", "CMD")
 _NO_MMDEBSTRAP = "mmdebstrap is not installed"
+_LOG_LINES = 8
+_INSTALLING = "installing packages"
 _STEPS = {
     "FROM ": "getting the base image",
-    "RUN apt-get ": "installing packages",
+    "RUN apt-get ": _INSTALLING,
     "RUN sh /tmp/node/setup.sh": "configuring the system",
 }
 """Maps the beginnings of the Dockerfile's slow instructions to what they do."""
@@ -96,6 +107,27 @@ def _registry_hint(release: str, mmdebstrap_obstacle: str | None) -> str:
     return hint
 
 
+def _package_sources(release: str, mirror: Mirror | None) -> Iterator[tuple[str, Mirror]]:
+    """Yield the sources with which to try a build, each with its name."""
+    if mirror:
+        yield "this machine's mirror", mirror
+    yield "the base image's own sources", Mirror((), None)
+    if archive := archive_mirror(release):
+        yield "Debian's archive", archive
+
+
+def _last_lines(output: str) -> str:
+    """Return the end of a step's output, indented, without colors, passwords and Docker's lines."""
+    output = re.sub(r"\x1b\[[0-9;]*m|(?<=://)[^/\s]*@", "", output)
+    noise = r"\s*$| ---> |Step \d+/|Removing intermediate container"
+    lines = [line for line in output.splitlines() if not re.match(noise, line)]
+    return "".join(f"\n    {clean(line)}" for line in lines[-_LOG_LINES:])
+
+
+class _AptFailed(MachineError):
+    """apt failed during a build. The message contains its last lines."""
+
+
 class NodeImages:
     """Find or build node images on a Docker Engine.
 
@@ -121,8 +153,7 @@ class NodeImages:
         release = requested or DEFAULT_RELEASE
         if not is_codename(release):
             return self._check_image(release)
-        mirror = host_mirror(release)
-        name = image_name(release, self._recipe, mirror)
+        name = self.name(release)
         if self._exists(name):
             return name
         with file_lock(
@@ -130,7 +161,7 @@ class NodeImages:
             lambda pid: progress("", f"node image: waiting for process {pid}, which builds it"),
         ):
             if not self._exists(name):
-                self._create(name, release, mirror, progress)
+                self._create(name, release, host_mirror(release), progress)
         return name
 
     def name(self, requested: str | None) -> str:
@@ -138,7 +169,7 @@ class NodeImages:
         release = requested or DEFAULT_RELEASE
         if not is_codename(release):
             return release
-        return image_name(release, self._recipe, host_mirror(release))
+        return image_name(release, self._recipe, possible_mirrors())
 
     def _check_image(self, name: str) -> str:
         """Return the name of an image if it exists and is a node image."""
@@ -179,13 +210,19 @@ class NodeImages:
                 self._build(name, release, mirror, progress)
             except MachineError as error:
                 hint = error.hint or _registry_hint(release, obstacle)
+                if has_ended(release):
+                    hint += (
+                        f"; if the mirrors have dropped {release}, set PROVISION_DEBIAN_ARCHIVE to "
+                        "the URL of Debian's archive"
+                    )
                 raise MachineError(error.message, hint=hint) from error
             return
         if self._source == "auto" and self._has_base(release, progress):
             try:
                 self._build(name, release, mirror, progress)
             except MachineError as error:
-                progress("", f"node image: {error}; building it with mmdebstrap instead")
+                reason = error.message.splitlines()[0].removesuffix(":")
+                progress("", f"node image: {reason}; building it with mmdebstrap instead")
             else:
                 return
         self._build_from_packages(name, release, mirror, progress)
@@ -193,7 +230,7 @@ class NodeImages:
     def _mmdebstrap_obstacle(self, mirror: Mirror | None) -> str | None:
         """Return why the image cannot be built from Debian packages, or None if it can."""
         if mirror is None:
-            return "apt on this machine has no Debian mirror"
+            return "apt on this machine has no Debian mirror that offers this release"
         engine_architecture, host_architecture = (
             _ARCHITECTURES.get(name, name)
             for name in (str(self._engine.info.get("Architecture")), platform.machine())
@@ -223,27 +260,60 @@ class NodeImages:
         return False
 
     def _build(self, name: str, release: str, mirror: Mirror | None, progress: Progress) -> None:
+        """Build the image from a base image, with the first package sources that work."""
         base = base_image(release)
         progress("", f"node image: building {name} from {base}")
+        failures = ""
+        for description, sources in _package_sources(release, mirror):
+            if failures:
+                progress("", f"warning: apt failed in the node image; trying {description}")
+            try:
+                self._run_dockerfile(name, base, sources, progress)
+            except _AptFailed as error:
+                failures += f"\n  with {description}:{error.message}"
+            else:
+                return
+        raise MachineError(
+            f"cannot build the node image {name}, because apt failed:{failures}",
+            hint="check that containers reach these servers, set HTTP_PROXY and HTTPS_PROXY if "
+            "they need a proxy, then run the same command again",
+        )
+
+    def _run_dockerfile(self, name: str, base: str, mirror: Mirror, progress: Progress) -> None:
+        options = (*apt_options(), *mirror.tls_options)
         with docker_errors(f"build {name}"):
-            stream = self._engine.client.api.build(
-                path=str(self._recipe),
-                tag=name,
-                rm=True,
-                decode=True,
-                buildargs={
-                    "BASE": base,
-                    "SOURCES": "\n".join(mirror.lines if mirror else ()),
-                    "APT_OPTIONS": "".join(f"{option};\n" for option in apt_options()),
-                    # Docker does not store the values of these predefined arguments.
-                    **(download_proxies() or {}),
-                },
-            )
+            with tempfile.TemporaryDirectory(prefix="provision-node-") as context:
+                for file in _RECIPE:
+                    shutil.copy(self._recipe / file, context)
+                if mirror.tls_options:
+                    shutil.copyfile(host_authorities(), Path(context, Path(AUTHORITIES).name))
+                stream = self._engine.client.api.build(
+                    path=context,
+                    tag=name,
+                    rm=True,
+                    forcerm=True,
+                    decode=True,
+                    buildargs={
+                        "BASE": base,
+                        "SOURCES": "\n".join(mirror.lines),
+                        "APT_OPTIONS": "".join(f"{option};\n" for option in options),
+                        # Docker does not store the values of these predefined arguments.
+                        **(download_proxies() or {}),
+                    },
+                )
+            step, output = None, ""
             for message in stream:
-                if "error" in message:
-                    raise MachineError(f"cannot build {name}: {message['error'].strip()}")
-                if step := build_step(str(message.get("stream", ""))):
-                    progress("", f"node image: {step}")
+                if error := message.get("error"):
+                    log = _last_lines(output)
+                    if step == _INSTALLING and re.search(r"(?m)^ +E: ", log):
+                        raise _AptFailed(log)
+                    raise MachineError(f"cannot build {name}: {error.strip()}{log}")
+                text = str(message.get("stream", ""))
+                if text.startswith("Step "):
+                    step, output = build_step(text), ""
+                    if step:
+                        progress("", f"node image: {step}")
+                output += text
 
     def _build_from_packages(
         self, name: str, release: str, mirror: Mirror, progress: Progress

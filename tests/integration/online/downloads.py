@@ -67,6 +67,7 @@ def download(release: str, names: Sequence[str], folder: Path) -> list[Path]:
     for path in (state / "lists" / "partial", state / "cache" / "archives" / "partial"):
         path.mkdir(parents=True)
     source = mirror.lines[0].replace("deb ", f"deb [signed-by={mirror.keyring}] ", 1)
+    source = source.replace("] [", " ")
     (state / "sources.list").write_text(source + "\n", encoding="ascii")
     options = {
         "APT::Sandbox::User": "",

@@ -3,7 +3,7 @@
 #   release       HashiCorp's releases, at consul_version, checked against SHA256SUMS
 #   file          consul_file, a file on the controller: the release's zip or the program itself
 #   distribution  Debian's package. If the node's release has none, this one package is
-#                 installed from Debian bullseye.
+#                 installed from Debian bullseye, on the node's mirror or in Debian's archive.
 #   auto          keeps an installed Consul, and gives new nodes what the others have. A new cluster uses
 #                 release. Without consul_version, it falls back to distribution if the download fails.
 # To upgrade an installed Consul, use release with consul_version, or file. Nothing downgrades it.

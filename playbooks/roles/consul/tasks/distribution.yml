@@ -3,6 +3,7 @@
   ansible.builtin.apt:
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
   changed_when: false
 
 - name: Check whether a package is available or installed
@@ -34,52 +35,55 @@
   ansible.builtin.apt:
     name: consul
     install_recommends: false
+    lock_timeout: 600
   when: consul_package_exists
 
 - name: Install the package of Debian bullseye
   when: not consul_package_exists
   block:
-    # The node may use any mirror.
-    - name: Read the node's mirror from apt # noqa: command-instead-of-module
-      ansible.builtin.command: >-
-        apt-get indextargets --format '$(COMPONENT) $(REPO_URI)' 'Identifier: Packages'
-      register: consul_mirrors
-      changed_when: ansible_check_mode  # reports the installation, which check mode skips
-      check_mode: false
-
-    - name: Check that apt uses a Debian mirror
+    - name: Check that the node runs Debian
       ansible.builtin.assert:
-        that:
-          - ansible_facts['distribution'] == 'Debian'
-          - consul_mirrors.stdout_lines | select('match', '^main ') | list | length > 0
+        that: ansible_facts['distribution'] == 'Debian'
         fail_msg: >-
           {{ ansible_facts['distribution'] }} has no consul package, and apt on this node uses no Debian mirror that has one.
           Set consul_release_url to a mirror of HashiCorp's releases, or set consul_file and consul_source: file
         quiet: true
+      changed_when: ansible_check_mode  # reports the installation, which check mode skips
 
     # apt gets separate sources and lists, so that no other package ever comes from bullseye.
     - name: Download the package
-      ansible.builtin.shell: |
-        set -eu
-        rm -rf /var/cache/consul-package
-        mkdir -p /var/cache/consul-package/lists/partial
-        cd /var/cache/consul-package
-        echo deb {{ consul_mirror | quote }} bullseye main > sources.list
-        options="-o Dir::Etc::SourceList=$PWD/sources.list -o Dir::Etc::SourceParts=-"
-        options="$options -o Dir::State::Lists=$PWD/lists -o Dir::Cache=$PWD"
-        apt-get $options -o Acquire::GzipIndexes=false -o pkgCacheFile::Generate=false update
-        # Keep only Consul in the verified list, because apt takes seconds to index all packages.
-        sed -i -n '/^Package: consul$/,/^$/p' lists/*_Packages
-        apt-get $options download consul
-        mv consul_*.deb consul.deb
-      vars:
-        consul_mirror: "{{ (consul_mirrors.stdout_lines | select('match', '^main ') | first).split() | last }}"
+      ansible.builtin.shell:
+        cmd: |
+          set -eu
+          archive=$(cat)
+          folder=/var/cache/consul-package
+          options="-o Dir::Etc::SourceList=$folder/sources.list -o Dir::Etc::SourceParts=-"
+          options="$options -o Dir::State::Lists=$folder/lists -o Dir::Cache=$folder"
+          mirrors=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | awk '!seen[$0]++')
+          for mirror in $mirrors ${archive:+"${archive%/}/debian"}; do
+            rm -rf $folder
+            mkdir -p $folder/lists/partial
+            cd $folder
+            echo "deb [check-valid-until=no] $mirror bullseye main" > sources.list
+            apt-get $options -o Acquire::GzipIndexes=false -o pkgCacheFile::Generate=false \
+              -o APT::Update::Error-Mode=any update || continue
+            # Keep only Consul in the verified list, because apt takes seconds to index all packages.
+            sed -i -n '/^Package: consul$/,/^$/p' lists/*_Packages || continue
+            apt-get $options download consul || continue
+            exec mv consul_*.deb consul.deb
+          done
+          rm -rf $folder
+          echo "Cannot download the Consul package of Debian 11. Set PROVISION_DEBIAN_ARCHIVE" \
+            "to the URL of the Debian archive, or set consul_file and consul_source: file" >&2
+          exit 1
+        stdin: "{{ lookup('env', 'PROVISION_DEBIAN_ARCHIVE') }}"
       changed_when: true
 
     - name: Install the downloaded package
       ansible.builtin.apt:
         deb: /var/cache/consul-package/consul.deb
         install_recommends: false
+        lock_timeout: 600
       when: not ansible_check_mode
 
     - name: Remove the download
