@@ -28,11 +28,14 @@ LOCKS = (
     LISTS + "/lock",
     "/var/cache/apt/archives/lock",
 )
+LOCK_TIMEOUT = 600
+"""Seconds to wait where users cannot set lock_timeout. unattended-upgrades can take minutes."""
 _INSTALL_COMMANDS = ("install", "build-dep", "upgrade", "dist-upgrade")
 _POLICY_RC_FILE = "/usr/sbin/policy-rc.d"
 _POLICY_RC_HEADER = b"#!/bin/sh\n# Temporary file of provision's apt module.\n"
 # These patterns are not precompiled, because a task whose packages are installed never uses them.
-_LOCK_ERROR = r"Could not get lock|Unable to (?:acquire|lock)|is another process using it"
+# apt says "Unable to lock" to users other than root, too, for whom waiting does not help.
+_LOCK_ERROR = r"Could not get lock|is another process using it|locked by another process"
 _ERROR_LINE = r"E: |Err:\d|dpkg: error|dpkg-deb: error|subprocess |W: Failed to fetch"
 _SIMULATED_STEP = r"(?m)^(Inst|Remv|Purg) (\S+)(?: \[([^\]]*)\])?(?: \((\S+))?"
 
@@ -63,20 +66,13 @@ def run(
     if words[0] in _INSTALL_COMMANDS:
         need_lists(task)
     command = ["apt-get", "-q", "-y", "-o", f"DPkg::Lock::Timeout={lock_timeout}"]
-    deadline = time.monotonic() + lock_timeout
-    repaired = False
-    while True:
-        completed = task.run([*command, *options, *words], env=ENVIRONMENT)
-        if completed.rc == 0:
-            return completed
-        if "dpkg was interrupted" in completed.stderr and not repaired and not task.check:
-            repaired = True
-            _finish_interrupted(task, options)
-            continue
-        # apt waits for dpkg's lock itself, but not for the lock of the package lists.
-        if not re.search(_LOCK_ERROR, completed.stderr) or time.monotonic() >= deadline:
-            break
-        time.sleep(1)
+    command += [*options, *words]
+    completed = run_when_unlocked(task, command, lock_timeout)
+    if completed.rc != 0 and "dpkg was interrupted" in completed.stderr and not task.check:
+        _finish_interrupted(task, options, lock_timeout)
+        completed = run_when_unlocked(task, command, lock_timeout)
+    if completed.rc == 0:
+        return completed
     raise task.fail(
         f"apt-get {words[0]} failed: {failure_reason(completed)}",
         rc=completed.rc,
@@ -87,12 +83,31 @@ def run(
     )
 
 
-def _finish_interrupted(task: ModuleTask, options: Tuple[str, ...]) -> None:
+def run_when_unlocked(
+    task: ModuleTask, command: List[str], lock_timeout: int, stdin: Optional[str] = None
+) -> Completed:
+    """Run apt or dpkg, and repeat it while another program holds a lock that it needs.
+
+    apt can wait for dpkg's lock, but not for those of its lists and downloads. dpkg never waits.
+    """
+    deadline = time.monotonic() + lock_timeout
+    while True:
+        completed = task.run(command, env=ENVIRONMENT, stdin=stdin)
+        if not _is_locked_out(completed) or time.monotonic() >= deadline:
+            return completed
+        time.sleep(1)
+
+
+def _is_locked_out(completed: Completed) -> bool:
+    return completed.rc != 0 and re.search(_LOCK_ERROR, completed.stderr) is not None
+
+
+def _finish_interrupted(task: ModuleTask, options: Tuple[str, ...], lock_timeout: int) -> None:
     """Complete the work of a dpkg that was killed or whose node lost power."""
     dpkg_options = [
         word.partition("=")[2] for word in options if word.startswith("Dpkg::Options::=")
     ]
-    completed = task.run(["dpkg", *dpkg_options, "--configure", "-a"], env=ENVIRONMENT)
+    completed = run_when_unlocked(task, ["dpkg", *dpkg_options, "--configure", "-a"], lock_timeout)
     if completed.rc != 0:
         raise task.fail(
             "dpkg was interrupted earlier, and dpkg --configure -a fails: "
@@ -132,11 +147,16 @@ def _hint(text: str) -> str:
         )
     if re.search(r"Version '.*' for '.*' was not found", text):
         return "run `apt-cache policy NAME` on the node to list the available versions"
+    if re.search(r"(not have|no longer has) a Release file|Release file .* is expired", text):
+        return (
+            "correct or remove this entry in /etc/apt on the node; Debian moves releases whose "
+            "support has ended to its archive"
+        )
     if re.search(r"404 +Not Found|Failed to fetch", text):
         return "the package lists may be out of date: set update_cache=true; or the mirror is down"
     if re.search(_LOCK_ERROR, text):
         holder = lock_holder(LOCKS) or "another apt or dpkg is running"
-        return f"{holder}; set lock_timeout to wait longer"
+        return f"{holder}; try again when it has ended, or raise lock_timeout of your apt task"
     return ""
 
 
@@ -169,7 +189,7 @@ def need_lists(task: ModuleTask) -> None:
     """Fetch the package lists if there are none. Errors are left to the next apt command."""
     if not task.check and not has_lists():
         with suppress(ModuleFailed):
-            update(task, retries=2, max_delay=2, lock_timeout=60)
+            update(task, retries=2, max_delay=2, lock_timeout=task.args["lock_timeout"])
 
 
 def _lists() -> Dict[str, int]:
@@ -188,6 +208,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
     Parameters:
         retries: further attempts after the first.
         max_delay: the longest pause between attempts in seconds. Pauses double from one second.
+        lock_timeout: seconds to wait for another apt. Waiting uses up no attempt.
 
     Returns:
         Whether the lists have changed.
@@ -196,11 +217,12 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
         ModuleFailed: every attempt failed.
     """
     before = _lists()
+    failure = f"failed {retries + 1} times"
     for attempt in range(retries + 1):
-        completed = task.run(
-            ["apt-get", "-q", "-o", f"DPkg::Lock::Timeout={lock_timeout}", "update"],
-            env=ENVIRONMENT,
-        )
+        completed = run_when_unlocked(task, ["apt-get", "-q", "update"], lock_timeout)
+        if _is_locked_out(completed):
+            failure = f"waited {lock_timeout} seconds for a lock"
+            break
         # apt-get succeeds even if a repository did not answer, and only prints a warning.
         if completed.rc == 0 and "W: Failed to fetch" not in completed.stderr:
             # cache_valid_time reads this time, and apt-get does not update it if nothing changed.
@@ -211,7 +233,7 @@ def update(task: ModuleTask, retries: int, max_delay: int, lock_timeout: int) ->
         if attempt < retries:
             time.sleep(min(2**attempt, max_delay))
     raise task.fail(
-        f"apt-get update failed {retries + 1} times: {failure_reason(completed)}",
+        f"apt-get update {failure}: {failure_reason(completed)}",
         rc=completed.rc,
         stdout=completed.stdout,
         stderr=completed.stderr,

@@ -17,6 +17,7 @@ from provision import grouping
 from provision.access import ports
 from provision.access.view import Finding, Node
 from provision.agent.survey.network import RULES, TABLE
+from provision.cluster.apt_shell import APT_GET
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import addresses_of, parse_ip
@@ -57,11 +58,10 @@ WantedBy=sysinit.target nftables.service
 
 # The rules get their final name last, so that the next run repeats an interrupted one.
 _APPLY = f"""
+{APT_GET}
 if [ ! -x /usr/sbin/nft ]; then
-    export DEBIAN_FRONTEND=noninteractive
-    get='apt-get -qq -o DPkg::Lock::Timeout=120'
-    $get install --no-install-recommends nftables </dev/null >/dev/null 2>&1 ||
-        {{ $get update && $get install --no-install-recommends nftables; }} </dev/null >/dev/null
+    apt_get install --no-install-recommends nftables 2>/dev/null ||
+        {{ apt_get update && apt_get install --no-install-recommends nftables; }}
 fi
 mkdir -p "$(dirname {RULES})"
 cat > {RULES}.new

@@ -94,7 +94,7 @@ def run(task: ModuleTask) -> Dict[str, Any]:
     if args["update_cache"]:
         try:
             retries, max_delay = args["update_cache_retries"], args["update_cache_retry_max_delay"]
-            aptget.update(task, retries, max_delay, 60)
+            aptget.update(task, retries, max_delay, aptget.LOCK_TIMEOUT)
         except ModuleFailed:
             # A broken repository would make all later updates fail.
             _write(task, {path: before.get(path, "") for path in changed})

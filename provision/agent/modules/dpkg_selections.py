@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict
 
-from provision.agent import dpkg
+from provision.agent import aptget, dpkg
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -34,5 +34,14 @@ def run(task: ModuleTask) -> Dict[str, Any]:
         raise task.fail(f"dpkg has no record of the package '{name}'; install it first")
     before = package.status.split(" ")[0]
     if before != selection and not task.check:
-        task.run(["dpkg", "--set-selections"], stdin=f"{name} {selection}\n", must_succeed=True)
+        completed = aptget.run_when_unlocked(
+            task, ["dpkg", "--set-selections"], aptget.LOCK_TIMEOUT, f"{name} {selection}\n"
+        )
+        if completed.rc != 0:
+            raise task.fail(
+                f"dpkg --set-selections failed: {completed.stderr.strip()}",
+                rc=completed.rc,
+                stdout=completed.stdout,
+                stderr=completed.stderr,
+            )
     return {"changed": before != selection, "before": before, "after": selection}

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from provision.access.swarm import answering_manager, member, members, swarm_of
 from provision.access.view import NoAnswer, Node
+from provision.cluster.apt_shell import APT_GET
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
 from provision.cluster.swarm import autolock, backup, hold
 from provision.cluster.swarm.comeback import interrupted
@@ -207,7 +208,7 @@ ENGINE_PACKAGES = ("docker.io", "docker-ce")
 _PACKAGES = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
 
 _SIMULATE_SCRIPT = (
-    "LC_ALL=C apt-get -qq update 2>&1 || { echo update failed; exit 0; }; "
+    f"{APT_GET}apt_get update 2>&1 || {{ echo update failed; exit 0; }}; "
     f"installed=$(dpkg-query -W -f '${{Package}} ${{db:Status-Status}}\\n' {' '.join(_PACKAGES)} "
     "2>/dev/null | sed -n 's/ installed$//p'); "
     "echo installed: $installed; "

@@ -81,6 +81,7 @@
     name: dnsmasq
     install_recommends: false
     cache_valid_time: "{{ omit if consul_dnsmasq_package.stdout is search('ok installed') else 3600 }}"
+    lock_timeout: 600
 
 - name: Start dnsmasq
   ansible.builtin.systemd_service:

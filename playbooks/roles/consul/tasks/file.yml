@@ -24,6 +24,7 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
   when: consul_unzip_package is not skipped and consul_unzip_package.stdout is not search('ok installed')
 
 - name: Unpack the new program

@@ -5,6 +5,7 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
 
 - name: Download the release
   ansible.builtin.get_url:

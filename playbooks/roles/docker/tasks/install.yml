@@ -30,6 +30,7 @@
     - name: Update the package lists
       ansible.builtin.apt:
         update_cache: true
+        lock_timeout: 600
       changed_when: false
       when: not docker_adds_repository | bool and docker_lacks_packages | bool
 
@@ -83,6 +84,7 @@
              | map('regex_replace', '^(docker[.]io|docker-ce|docker(?:-ce)?-cli)$', '\1=' ~ docker_selected) | list }}
         install_recommends: false
         policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
+        lock_timeout: 600
       when: docker_preferred_version | string | length > 0 and docker_selected | length > 0 and not docker_defers_packages | bool
 
 - name: Install the packages
@@ -90,6 +92,7 @@
     name: "{{ docker_packages_of_source[docker_chosen_source] + docker_extra_packages }}"
     install_recommends: false
     policy_rc_d: "{{ omit if docker_start | bool else 101 }}"
+    lock_timeout: 600
   when: not (ansible_check_mode and docker_repository_added | default({}) is changed) and not docker_defers_packages | bool
 
 - name: Forget an earlier fallback

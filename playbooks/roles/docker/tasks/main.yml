@@ -70,6 +70,7 @@
     name: apparmor
     install_recommends: false
     cache_valid_time: "{{ omit if 'has apparmor' in docker_origin.stdout_lines else 3600 }}"
+    lock_timeout: 600
   when: docker_apparmor.stdout == 'Y'
 
 - name: Install Docker's SDK for Python
@@ -78,6 +79,7 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
   when:
     - docker_python_sdk | bool
     - "['has python3-docker', 'has python3-requests'] is not subset(docker_origin.stdout_lines)"

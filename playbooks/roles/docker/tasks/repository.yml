@@ -43,6 +43,7 @@
       ansible.builtin.apt:
         update_cache: true
         update_cache_retries: 2
+        lock_timeout: 600
       changed_when: false
   rescue:
     # An entry that does not work would make `apt-get update` fail for everybody.
@@ -51,6 +52,11 @@
         path: "{{ docker_sources_file }}"
         state: absent
       when: docker_node_source != 'docker-ce'
+
+    - name: Report that apt is busy
+      ansible.builtin.fail:
+        msg: "{{ ansible_failed_result.msg }}"
+      when: "'Could not get lock' in ansible_failed_result.msg | default('')"
 
     - name: Report why the repository cannot be used
       ansible.builtin.fail:

@@ -18,6 +18,7 @@
     state: latest
     install_recommends: false
     update_cache: true
+    lock_timeout: 600
 
 - name: Upgrade containerd and runc
   ansible.builtin.apt:
@@ -25,6 +26,7 @@
     state: latest
     only_upgrade: true
     install_recommends: false
+    lock_timeout: 600
 
 # A policy of the node (policy-rc.d) can prevent packages from restarting their services.
 - name: Read the installed and the running version

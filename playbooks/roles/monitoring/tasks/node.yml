@@ -16,6 +16,7 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
 
 # In check mode the package may not be installed yet, so its group may be missing.
 - name: Check whether node exporter's group exists

@@ -16,6 +16,7 @@
     install_recommends: false
     update_cache: true
     cache_valid_time: 3600
+    lock_timeout: 600
 
 - name: Check whether Prometheus is installed
   ansible.builtin.command: promtool --version

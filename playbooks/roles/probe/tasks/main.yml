@@ -21,6 +21,7 @@
         install_recommends: false
         update_cache: true
         cache_valid_time: 3600
+        lock_timeout: 600
       when: probe_busybox.rc != 0
 
     - name: Import the probe image
