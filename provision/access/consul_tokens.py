@@ -30,6 +30,11 @@ class ConsulTokens:
         """The token that allows everything except ACLs and snapshots, which contain ACLs."""
         return self._token("operator")
 
+    @property
+    def services(self) -> str:
+        """The token that allows registering services."""
+        return self._token("services")
+
     def agent(self, node: str) -> str:
         """Return the token with which a node's agent registers that node."""
         return self._token(f"agent {node}")

@@ -28,6 +28,7 @@ from provision.verify.checks import consul, consul_api, network, overlay, publis
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks import versions as version_checks
 from provision.verify.checks.base import Check
+from provision.verify.checks.consul_catalog import catalog
 from provision.verify.checks.formation import (
     PART_NAMES,
     forming_step,
@@ -181,10 +182,11 @@ def status(workspace: Path, name: str) -> Status:
         )
         if any_running:
             pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
+            consul_checks = (*consul.checks(view.consul), catalog, version_checks.consul)
             all_checks = (
                 *tls_checks.CHECKS,
                 version_checks.docker,
-                *((*consul.checks(view.consul), version_checks.consul) if view.has_consul else ()),
+                *(consul_checks if view.has_consul else ()),
                 *swarm.CHECKS,
                 *services.CHECKS,
             )

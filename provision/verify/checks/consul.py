@@ -59,7 +59,7 @@ _ROTATE_HINT = "run `provision consul rotate gossip`"
     "autopilot reports all servers as healthy voters, with the expected failure tolerance",
 )
 def autopilot(view: ClusterView) -> Iterator[Finding]:
-    yield from _try_servers(view, lambda server: _autopilot(view, server))
+    yield from try_servers(view, lambda server: _autopilot(view, server))
 
 
 def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -88,7 +88,7 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 @check("consul.peers", "the raft peers are exactly the inventory's servers, one of them leader")
 def peers(view: ClusterView) -> Iterator[Finding]:
-    yield from _try_servers(view, lambda server: _peers(view, server))
+    yield from try_servers(view, lambda server: _peers(view, server))
 
 
 def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -125,7 +125,7 @@ def members(view: ClusterView) -> Iterator[Finding]:
 
 def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
     rows = api.json(view, node, "/v1/agent/members", action="list Consul's members")
-    alive = {row["Name"]: row for row in rows if row.get("Status") == _ALIVE}
+    alive = {row["Name"]: row for row in rows if row.get("Status") == ALIVE}
     left = {row["Name"] for row in rows if row.get("Status") == _LEFT}
     for other in view.nodes:
         row = alive.get(other.name)
@@ -139,12 +139,12 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
         yield Finding(unknown, "is a Consul member, but not in the inventory")
 
 
-_ALIVE, _LEFT = 1, 3  # serf.MemberStatus
+ALIVE, _LEFT = 1, 3  # serf.MemberStatus
 
 
 @check("consul.kv", "a key written through one server is read consistently through every node")
 def kv(view: ClusterView) -> Iterator[Finding]:
-    yield from _try_servers(view, lambda server: _kv(view, server))
+    yield from try_servers(view, lambda server: _kv(view, server))
 
 
 def _kv(view: ClusterView, writer: Node) -> Iterator[Finding]:
@@ -207,7 +207,7 @@ def dns(view: ClusterView) -> Iterator[Finding]:
 @check("consul.encryption", "gossip is encrypted on every node, with one key")
 def encryption(view: ClusterView) -> Iterator[Finding]:
     """Read ``/v1/operator/keyring``, which counts the members that hold each key, per pool."""
-    yield from _try_servers(view, lambda server: _encryption(view, server))
+    yield from try_servers(view, lambda server: _encryption(view, server))
 
 
 def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
@@ -232,7 +232,7 @@ def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
             )
 
 
-def _try_servers(
+def try_servers(
     view: ClusterView, check_node: Callable[[Node], Iterator[Finding]]
 ) -> Iterator[Finding]:
     """Return the findings of the first server that answers, and one for each that did not."""
@@ -248,7 +248,7 @@ def _try_servers(
 
 @check("consul.snapshot", "Consul can save a complete snapshot of its state")
 def snapshot(view: ClusterView) -> Iterator[Finding]:
-    yield from _try_servers(view, lambda server: _snapshot(view, server))
+    yield from try_servers(view, lambda server: _snapshot(view, server))
 
 
 def _snapshot(view: ClusterView, node: Node) -> Iterator[Finding]:

@@ -45,9 +45,10 @@ def text(
     method: str = "GET",
     body: Any = None,
     any_status: bool = False,
+    token: str | None = None,
 ) -> str:
     """Like ``request``, but return the body. Raises NoAnswer for an error, see ``view.http``."""
-    message = _request(view, path, method, body, None)
+    message = _request(view, path, method, body, token)
     return view.http(node, message, action=action, any_status=any_status)
 
 

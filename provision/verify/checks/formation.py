@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from provision.access.view import ClusterView, Finding
+from provision.access.view import ClusterView, Finding, Node
 
 PART_NAMES = {"consul": "the Consul cluster", "swarm": "the swarm"}
 
@@ -22,10 +22,12 @@ systemctl is-active --quiet consul || echo unused
 
 def is_consul_unformed(view: ClusterView) -> bool:
     """Return whether all declared Consul servers answer, and none runs an agent or has its data."""
-    return bool(view.servers) and all(
-        view.run(server, "sh", "-c", _IS_UNUSED).stdout.strip() == "unused"
-        for server in view.servers
-    )
+    return bool(view.servers) and all(is_consul_unused(view, server) for server in view.servers)
+
+
+def is_consul_unused(view: ClusterView, node: Node) -> bool:
+    """Return whether a node answers, and neither runs an agent nor has its data."""
+    return view.run(node, "sh", "-c", _IS_UNUSED).stdout.strip() == "unused"
 
 
 def forming_step(unformed: Sequence[str]) -> tuple[str, str]:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from provision.access.view import ClusterView
-from provision.verify.checks import consul, versions
+from provision.verify.checks import consul, consul_catalog, versions
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
@@ -46,7 +46,8 @@ def test_formed(cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (*consul.checks(view.consul), versions.consul)
+    catalog_checks = (consul_catalog.catalog, consul_catalog.registration)
+    return (*consul.checks(view.consul), *catalog_checks, versions.consul)
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

@@ -139,7 +139,24 @@ def healthy(nodes: Sequence[Node] = NODES) -> Api:
                     for n in servers
                 ]
             },
-            "/v1/agent/members": [{"Name": n.name, "Addr": n.address, "Status": 1} for n in nodes],
+            "/v1/agent/members": [
+                {
+                    "Name": n.name,
+                    "Addr": n.address,
+                    "Status": 1,
+                    "Tags": {"id": n.name, "role": "consul" if n in servers else "node"},
+                }
+                for n in nodes
+            ],
+            "/v1/catalog/nodes": [
+                {"Node": n.name, "ID": n.name, "Address": n.address} for n in nodes
+            ],
+            "/v1/catalog/service/consul": [
+                {"Node": n.name, "ServiceID": "consul"} for n in servers
+            ],
+            "/v1/health/state/any?filter=CheckID%3D%3DserfHealth": [
+                {"Node": n.name, "CheckID": "serfHealth", "Status": "passing"} for n in nodes
+            ],
             "/v1/operator/keyring": [
                 {"WAN": False, "NumNodes": len(nodes), "Keys": {"k": len(nodes)}}
             ],

@@ -13,6 +13,7 @@ from provision.access.view import Answer, ClusterView, HttpRequest, HttpResponse
 from provision.cluster.status import NodeStatus, ask_nodes
 from provision.verify.checks import consul, overlay, services, swarm, tls, versions
 from provision.verify.checks.base import Check
+from provision.verify.checks.consul_catalog import catalog
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.verify.test_checks import TOKENS, healthy
 
@@ -66,7 +67,7 @@ def assert_linear(act: Callable[[ClusterView], None]) -> None:
     assert sum(large.sizes) <= 10.5 * sum(medium.sizes)  # Addresses get longer.
 
 
-@pytest.mark.parametrize("check", CHECKS, ids=lambda check: check.name)
+@pytest.mark.parametrize("check", [*CHECKS, catalog], ids=lambda check: check.name)
 def test_a_check_grows_linearly(check: Check) -> None:
     def act(view: ClusterView) -> None:
         assert check.findings(view) == []
