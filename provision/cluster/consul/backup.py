@@ -16,6 +16,7 @@ from provision.access.view import Node
 from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.access import find
+from provision.cluster.consul.reconcile import reconcile, record_issuer, summary
 from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
@@ -118,7 +119,8 @@ def describe(operation: ConsulOperation, file: Path) -> list[str]:
 def restore(operation: ConsulOperation, file: Path) -> None:
     """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
 
-    If the snapshot is from another cluster, this cluster's tokens are added to it.
+    If the snapshot is from another cluster, this cluster's tokens are added to it, and this
+    cluster's agents replace those in its catalog.
 
     Raises:
         UsageError: the file cannot be read.
@@ -140,13 +142,16 @@ def restore(operation: ConsulOperation, file: Path) -> None:
         ) from error
     undo = shlex.join(["provision", "--cluster", cluster.name, "consul", "restore", str(previous)])
     operation.progress(f"saved the current state; to go back, run `{undo}`")
+    record_issuer(operation.view, server)
     _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
     operation.progress("restored the snapshot; updating tokens and agents")
-    is_foreign = cluster.consul is not None and not _knows_token(operation, server)
-    if is_foreign:
-        _create_management_token(operation, server)
-    # The snapshot may contain another certificate authority, from which clients need certificates.
-    operation.play("consul", {"consul_restart": is_foreign})
+    if cluster.consul is not None:
+        if not _knows_token(operation, server):
+            _create_management_token(operation, server)
+        operation.play("consul_tokens")
+    for line in summary(reconcile(operation.view, server)):
+        operation.progress(f"repaired: {line}")
+    operation.play("consul")
     operation.settle()
 
 

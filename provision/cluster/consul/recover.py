@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from provision import hostport
 from provision.access.view import UNREACHABLE, Node
+from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, data_directory
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul_api
@@ -108,6 +109,11 @@ def recover(operation: ConsulOperation, loss: Loss) -> None:
             hint="run `journalctl -u consul` on the servers to see why",
         )
     operation.progress(f"{', '.join(node.name for node, _ in loss.survivors)}: elected a leader")
+    try:
+        for line in summary(reconcile(operation.view, loss.survivors[0][0])):
+            operation.progress(f"repaired: {line}")
+    except MachineError as error:  # The quorum is back, so this command would refuse a second run.
+        operation.progress(f"warning: {error.message}; {error.hint}")
 
 
 def _accepts_writes(operation: ConsulOperation, server: Node) -> bool:
