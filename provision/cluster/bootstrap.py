@@ -16,6 +16,8 @@ from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster import consul_tls, network_check, ownership, port_restriction
 from provision.cluster.cluster import Cluster
+from provision.cluster.consul import newcomers
+from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.node_variables import declared_variables, require_readable
@@ -59,6 +61,7 @@ class BootstrapContext:
             runs one task at a time and the swarm's tasks would delay Consul.
         is_new: whether Consul is declared, and had never been formed before this command.
         mtu: the measured MTU for new overlay networks; 0 if the swarm role needs none.
+        skip_network_check: as for ``bootstrap``.
     """
 
     cluster: Cluster
@@ -69,6 +72,7 @@ class BootstrapContext:
     consul_started: threading.Event = field(default_factory=threading.Event)
     is_new: bool = False
     mtu: int = 0
+    skip_network_check: bool = False
 
 
 def phases(
@@ -87,7 +91,7 @@ def phases(
     if "swarm" not in parts:
         return [connections, consul_phase]
     if "consul" not in parts:
-        return [connections, swarm_phase, images]
+        return [connections, swarm_phase, images, Phase("Consul", join_consul)]
     if parallel:
         return [connections, [consul_phase, swarm_phase], images]
     return [connections, consul_phase, swarm_phase, images]
@@ -108,7 +112,8 @@ def bootstrap(
     """Run the playbook of each part, then wait until its checks pass.
 
     This is idempotent: it changes nothing on a cluster that is complete. If neither part has ever
-    been formed, asking for the swarm forms Consul too. A cluster without Consul gets only a swarm.
+    been formed, asking for the swarm forms Consul too; later, it joins new nodes to Consul. A
+    cluster without Consul gets only a swarm.
 
     Parameters:
         output: shows the phases.
@@ -132,6 +137,7 @@ def bootstrap(
         elif not cluster.has_consul:
             parts = ("swarm",)
         context = BootstrapContext(cluster, sessions, output or CommandOutput(), check)
+        context.skip_network_check = skip_network_check
         operation = Operation(
             cluster, sessions, partial(context.output.progress, ""), [context.output]
         )
@@ -236,13 +242,77 @@ def form_consul(context: BootstrapContext, output: PhaseOutput) -> None:
         ):
             context.consul_started.set()
 
+    repairs: list[Finding] = []
+
+    def repair(failed: bool = False) -> None:
+        if not failed and not context.is_new:
+            view = context.cluster.view(context.sessions)
+            repairs.extend(reconcile(view, view.servers[0], check=context.check))
+            for line in summary(repairs):
+                output.progress("", f"note: {'to repair' if context.check else 'repaired'}: {line}")
+
     try:
-        _form(context, output, "consul", subscribers=[note_election])
+        _form(context, output, "consul", repair, subscribers=[note_election])
     finally:
         context.consul_started.set()
-    if not context.check:
+    if context.check:
+        with suppress(MachineError):  # A dry run has not started Consul.
+            repair()
+    else:
         context.cluster.store.first_bootstrap.unlink(missing_ok=True)
+        context.cluster.store.joining_consul.unlink(missing_ok=True)
     output.result = f"{_roles(context, 'server', 'client')}, {output.changes}"
+    output.result += f", {quantity(len(repairs), 'repair')}" if repairs else ""
+
+
+def join_consul(context: BootstrapContext, output: PhaseOutput) -> None:
+    """Start Consul on nodes that have never had an agent.
+
+    Problems are only warnings, because the repair of a swarm must not depend on Consul.
+    """
+    if not context.cluster.has_consul:
+        return
+    record = context.cluster.store.joining_consul
+    agents = newcomers.read_agents(context.cluster.view(context.sessions))
+    joining = newcomers.decide(agents, record.read_text().split() if record.exists() else ())
+    problems = list(joining.problems)
+    if joining.new:
+        try:
+            _join(context, output, joining)
+            output.result = f"{quantity(len(joining.new), 'new node')}, {output.changes}"
+        except (MachineError, Unreachable, UsageError) as error:
+            output.result = ""
+            problems.append(f"cannot join {grouping.names(joining.new)} to Consul: {error.message}")
+    if problems:
+        output.progress("", f"warning: {'; '.join(problems)}; {joining.hint}")
+
+
+def _join(context: BootstrapContext, output: PhaseOutput, joining: newcomers.Joining) -> None:
+    cluster, view = context.cluster, context.cluster.view(context.sessions)
+    newcomers.require_capable_role(cluster)
+    if not context.skip_network_check:
+        variables = {node.name: declared_variables(cluster, node.name) for node in view.nodes}
+        network_check.preflight(view, output, ["consul"], variables, is_forming=True)
+    if not context.check:
+        ownership.record_forming(cluster, context.sessions, ["consul"])
+        # After an interruption, a node may have an agent, but no token or name server yet.
+        cluster.store.write_file(cluster.store.joining_consul, "\n".join(joining.new))
+    run_playbooks(
+        cluster,
+        ["consul"],
+        sessions=context.sessions,
+        subscribers=[output],
+        check=context.check,
+        variables={newcomers.VARIABLE: list(joining.new)},
+        limit=[*joining.members, *joining.new],
+    )
+    if context.check:
+        return
+    if servers := [server for server in view.servers if server.name in joining.members]:
+        reconcile(view, servers[0], restart=False)  # A new node may have the name of a lost one.
+    cluster.store.joining_consul.unlink()
+    if not joining.problems:
+        _wait(context, output, "consul")
 
 
 def form_swarm(context: BootstrapContext, output: PhaseOutput) -> None:

@@ -14,6 +14,7 @@ WORKSPACE/clusters/NAME/            0700
     consul/disabled                 exists if the cluster is declared without Consul
     grants/NAME/                    one person's credentials: SSH key, CA, client certificate
     first-bootstrap                 exists while the first ``bootstrap`` has not formed Consul
+    joining-consul                  the nodes that ``bootstrap swarm`` has begun to join to Consul
     taken-over                      when this workspace took the cluster over from another one
     reclaiming                      exists while ``cluster reclaim`` has not finished
     imported.json                   home of the cluster, if it is not this workspace
@@ -101,6 +102,7 @@ class ClusterStore:
         self.secrets = self.directory / "group_vars" / "all" / "secrets.yml"
         self.consul_disabled = self.directory / "consul" / "disabled"
         self.first_bootstrap = self.directory / "first-bootstrap"
+        self.joining_consul = self.directory / "joining-consul"
         self.imported = self.directory / "imported.json"
         self.links = self.directory / "links"
         self.reclaiming = self.directory / "reclaiming"

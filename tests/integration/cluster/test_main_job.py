@@ -344,7 +344,11 @@ def test_up_completes_a_killed_up_that_adds_nodes(cluster: CommandLine) -> None:
     os.kill(process.pid, signal.SIGKILL)
     process.wait()
     assert "join new nodes" in cluster.run("up", "--nodes", "5").stdout
-    cluster.run("bootstrap")
+    agent = "pidof consul; cksum /etc/consul.d/consul.hcl"
+    running = [cluster.on(number, agent) for number in (1, 2, 3)]
+    # With this setting, `bootstrap consul` would restart all agents.
+    cluster.run("bootstrap", "swarm", "-e", "consul_log_level=WARN")
+    assert [cluster.on(number, agent) for number in (1, 2, 3)] == running
     assert not any(cluster.verify().values())
     assert "bootstrap" not in cluster.run("up").stdout
     roles = cluster.on(1, "docker node ls --format '{{.ManagerStatus}}'").split("\n")
@@ -377,7 +381,6 @@ def test_consul_is_added_to_a_cluster_without_it_and_a_killed_bootstrap_continue
         assert cluster.wait_until_healthy()["nodes"][0]["consul"] == "-"
 
         cluster.run("up", "--consul")
-        assert "Consul" not in cluster.run("bootstrap", "swarm").stdout
         status = json.loads(cluster.run("status", "--json", expect=2).stdout)
         assert status["repair"] == "provision bootstrap consul"
 
@@ -390,6 +393,10 @@ def test_consul_is_added_to_a_cluster_without_it_and_a_killed_bootstrap_continue
                 process.kill()
         cluster.run("bootstrap", "swarm")
         cluster.wait_until_healthy()
+
+        cluster.on(1, "systemctl stop consul")
+        assert "warning: Consul does not answer" in cluster.run("bootstrap", "swarm").stdout
+        assert not cluster.on(1, "pidof consul", check=False)
     finally:
         cluster.run("down", "--yes", expect=None)
 

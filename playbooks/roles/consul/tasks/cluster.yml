@@ -53,14 +53,15 @@
 
     - name: Let the node and its containers resolve names in Consul
       ansible.builtin.include_tasks: dns.yml
-      when: consul_dns | bool
+      when: consul_dns | bool and not consul_is_kept
 
     - name: Register the node's services in Consul
       ansible.builtin.include_tasks: services.yml
-      when: consul_services | bool
+      when: consul_services | bool and not consul_is_kept
 
     - name: Delete unused tokens
       ansible.builtin.import_tasks: prune.yml
       when:
         - consul_secure | bool
         - not ansible_check_mode
+        - not consul_only_joins

@@ -76,13 +76,16 @@
        | selectattr('Status', 'equalto', 1) | map(attribute='Name') | list) }}
   run_once: true
 
+# A client waits about 20 seconds, even if each of its requests takes several.
 - name: Wait until the node knows the leader
   ansible.builtin.uri:
     url: http://127.0.0.1:8500/v1/status/leader
     timeout: 10
   register: consul_leader_response
-  until: consul_leader_response.json | default('') | length > 0
-  retries: "{{ (consul_wait | int if consul_is_server else 20) * 5 }}"
+  until: >-
+    consul_leader_response.json | default('') | length > 0 or not consul_is_server
+    and consul_leader_response.attempts | default(1) * (consul_leader_response.elapsed | default(0) + 0.2) >= 20
+  retries: "{{ (consul_wait | int if consul_is_server else 21) * 5 }}"
   delay: "{{ 0.2 }}"
   failed_when: consul_is_server and consul_leader_response.json | default('') | length == 0
 
@@ -93,4 +96,5 @@
     state: restarted
   when:
     - not consul_is_server
+    - not consul_only_joins
     - consul_leader_response.status | default(-1) | int != 200

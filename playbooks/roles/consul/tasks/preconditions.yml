@@ -63,6 +63,16 @@
     quiet: true
   run_once: true
 
+- name: Check that new nodes can join without a restart of the others
+  ansible.builtin.assert:
+    that: consul_stages | length == 1 and consul_foreign | length == 0
+    fail_msg: >-
+      The existing agents first have to restart, {{ 'to be adopted' if consul_foreign else 'to get TLS and ACLs' }}.
+      Nothing was changed.
+    quiet: true
+  run_once: true
+  when: consul_only_joins
+
 - name: Check that all nodes are reached before TLS and ACLs are enabled
   ansible.builtin.assert:
     that: consul_stages | length == 1 or consul_nodes | difference(ansible_play_hosts) | length == 0

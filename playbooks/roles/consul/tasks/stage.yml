@@ -8,37 +8,40 @@
     quiet: true
   run_once: true
 
-- name: Validate the new configuration and keep the old one
-  ansible.builtin.command:
-    argv: "{{ consul_node_command }}"
-    stdin: "{{ consul_node_input | to_json }}"
-  vars:
-    consul_call: service.prepare
-    consul_arguments: {files: "{{ consul_files }}", data_dir: "{{ consul_found.data_dir }}", check: "{{ ansible_check_mode }}"}
-  register: consul_prepared
-  changed_when: false
-  check_mode: false
-  no_log: true
+- name: Configure the agent
+  when: not consul_is_kept
+  block:
+    - name: Validate the new configuration and keep the old one
+      ansible.builtin.command:
+        argv: "{{ consul_node_command }}"
+        stdin: "{{ consul_node_input | to_json }}"
+      vars:
+        consul_call: service.prepare
+        consul_arguments: {files: "{{ consul_files }}", data_dir: "{{ consul_found.data_dir }}", check: "{{ ansible_check_mode }}"}
+      register: consul_prepared
+      changed_when: false
+      check_mode: false
+      no_log: true
 
-- name: Check that the new configuration is safe
-  ansible.builtin.assert:
-    that: not (consul_prepared.stdout | from_json).problem
-    fail_msg: "{{ (consul_prepared.stdout | from_json).problem }}"
-    quiet: true
+    - name: Check that the new configuration is safe
+      ansible.builtin.assert:
+        that: not (consul_prepared.stdout | from_json).problem
+        fail_msg: "{{ (consul_prepared.stdout | from_json).problem }}"
+        quiet: true
 
-- name: Copy the certificates
-  ansible.builtin.import_tasks: certificates.yml
-  when: consul_stage | int >= 1
+    - name: Copy the certificates
+      ansible.builtin.import_tasks: certificates.yml
+      when: consul_stage | int >= 1
 
-- name: Configure Consul
-  ansible.builtin.template:
-    src: "{{ consul_templates }}/consul.hcl.j2"
-    dest: /etc/consul.d/consul.hcl
-    owner: root
-    group: consul
-    mode: "0640"
-  # It contains the gossip key and tokens.
-  diff: false
+    - name: Configure Consul
+      ansible.builtin.template:
+        src: "{{ consul_templates }}/consul.hcl.j2"
+        dest: /etc/consul.d/consul.hcl
+        owner: root
+        group: consul
+        mode: "0640"
+      # It contains the gossip key and tokens.
+      diff: false
 
 - name: List the cluster's servers for Consul
   ansible.builtin.template:
@@ -67,7 +70,8 @@
 - name: Decide whether the agent needs a restart
   ansible.builtin.set_fact:
     consul_needs_restart: >-
-      {{ consul_restart | bool or (consul_prepared.stdout | from_json).outdated
+      {{ false if consul_only_joins
+         else consul_restart | bool or (consul_prepared.stdout | from_json).outdated
          or (consul_prepared.stdout | from_json).started and (consul_copied_authority is changed or consul_copied_pair is changed) }}
     consul_has_failed: false
 

@@ -79,6 +79,11 @@ consul_zip: >-
 consul_is_server: "{{ inventory_hostname in groups['consul_servers'] }}"
 consul_nodes: "{{ groups['consul_servers'] + groups['consul_clients'] | default([]) }}"
 
+# `provision bootstrap swarm` sets consul_joining to the new nodes. The others get only the new list of servers, and no
+# agent restarts.
+consul_only_joins: "{{ consul_joining is defined }}"
+consul_is_kept: "{{ consul_joining is defined and inventory_hostname not in consul_joining }}"
+
 # Where a node keeps its certificates.
 consul_tls_directory: /etc/consul.d/tls
 

@@ -20,8 +20,9 @@ import yaml
 from provision.access.consul_tokens import ConsulTokens
 from provision.cluster.cluster import with_new_secrets
 from provision.resources import resource
-from provision.verify.checks import consul_security
+from provision.verify.checks import consul_api, consul_catalog, consul_security
 from provision.verify.checks.base import ClusterView
+from provision.waiting import attempts
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
@@ -39,6 +40,15 @@ def secrets(lab: CommandLine) -> dict[str, str]:
 
 def assert_consul_is_healthy(lab: CommandLine) -> None:
     assert not any(lab.verify("-k", "consul").values())
+
+
+def register(view: ClusterView, **entry: object) -> None:
+    path = "/v1/catalog/register"
+    consul_api.text(view, view.servers[0], path, action="register", method="PUT", body=entry)
+
+
+def services(lab: CommandLine) -> str:
+    return lab.run("consul", "catalog", "services").stdout
 
 
 def test_checks_distinguish_an_insecure_cluster_from_a_secured_one(
@@ -134,7 +144,9 @@ def test_restoring_a_snapshot_recovers_deleted_keys(lab: CommandLine) -> None:
     broken.write_bytes(file.read_bytes()[:-100])
     lab.run("consul", "restore", "--yes", str(broken), expect=1)
     kv(lab, "get", "kept", expect=1)
+    client = lab.on(4, "pidof consul")
     lab.run("consul", "restore", "--yes", str(file))
+    assert lab.on(4, "pidof consul") == client
     assert kv(lab, "get", "kept") == "before"
 
 
@@ -240,7 +252,10 @@ def test_nodes_and_containers_resolve_consul_names(lab: CommandLine) -> None:
         lab.on(3, "systemctl start docker")
 
 
-def test_a_new_cluster_restores_the_snapshot_of_another(lab: CommandLine) -> None:
+def test_a_new_cluster_restores_the_snapshot_of_another(
+    lab: CommandLine, view: ClusterView
+) -> None:
+    register(view, Node="external", Address="192.0.2.1", Service={"Service": "billing"})
     file = lab.folder / "moved.snap"
     lab.run("consul", "backup", str(file))
     for number in range(1, 5):
@@ -250,9 +265,41 @@ def test_a_new_cluster_restores_the_snapshot_of_another(lab: CommandLine) -> Non
     )
     lab.run("bootstrap", "consul")
     kv(lab, "get", "kept", expect=1)
+    client = lab.on(4, "pidof consul")
     lab.run("consul", "restore", "--yes", str(file))
+    assert lab.on(4, "pidof consul") != client
     assert kv(lab, "get", "kept") == "before"
     assert_consul_is_healthy(lab)
+    assert "billing" in services(lab)
+    assert "provision-probe" not in services(lab)
+
+
+def test_bootstrap_repairs_the_catalog_that_an_earlier_release_restored(
+    lab: CommandLine, view: ClusterView
+) -> None:
+    server, client = view.nodes[1], view.nodes[3]
+    for node_id in ("", "11111111-2222-3333-4444-555555555555"):
+        register(view, Node=server.name, Address=server.address, ID=node_id)
+    register(view, Node=client.name, SkipNodeUpdate=True, Service={"Service": "consul"})
+    status = lab.run("status", expect=2).stdout
+    assert f"{server.name} has the ID of an earlier node" in status
+    assert f"{client.name} is a client, but a server" in status
+    assert "2 repairs" in lab.run("bootstrap", "consul").stdout
+    assert consul_catalog.catalog.findings(view) == []
+    assert consul_catalog.registration.findings(view) == []
+    assert "billing" in services(lab)
+
+
+@pytest.mark.long
+def test_agents_remove_the_services_of_a_killed_verify(
+    lab: CommandLine, view: ClusterView, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(consul_api, "request", lambda *_, **__: None)  # The cleanup is never sent.
+        assert consul_catalog.registration.findings(view) == []
+    assert consul_catalog.registration.findings(view) == []
+    assert services(lab).count("provision-probe") == 4
+    assert any("provision-probe" not in services(lab) for _ in attempts(600, 10))
 
 
 def test_bootstrap_repairs_an_agent_that_others_list_as_leaving(lab: CommandLine) -> None:
