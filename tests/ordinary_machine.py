@@ -1,14 +1,18 @@
-"""Run `make demo` on a plain Debian machine as an ordinary user.
+"""Run `make demo` on a plain Debian machine as an ordinary user, on a terminal.
 
     python -m tests.ordinary_machine
 
 The machine is a QEMU VM made from Debian packages: systemd, cgroup v2, Debian's kernel, and a user
 with sudo who is in no other group. The checkout's last commit is cloned in it.
+
+Nodes are privileged there. A play on one of them tries to change the VM, whose state after `down`
+has to equal that before `up`. After a failure, the VM keeps running.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import socket
@@ -16,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -32,6 +37,7 @@ PACKAGES = (
     "iproute2,ca-certificates"
 )
 USER = "user"
+KEEP = "keep"  # this file marks the folder of a VM that keeps running
 
 # An emulated machine is slow. Its kernel must tolerate late timers, and systemd has to wait longer
 # for services.
@@ -62,6 +68,58 @@ id
 
 FIND_FOREIGN_FILE = f"find ~ ! -user {USER} -print -quit"
 
+# The Engine creates some firewall chains on first use. The other commands give the host something
+# to lose, including values that differ from those that a node's systemd would set.
+PREPARE_HOST = """
+set -e
+sudo docker network rm "$(sudo docker network create first-use)"
+echo ':ordinary:E::ordinary::/bin/true:' | sudo tee /proc/sys/fs/binfmt_misc/register
+sudo modprobe minix
+sudo sysctl kernel.pid_max=99999 kernel.core_pattern=ordinary fs.file-max=999999
+"""
+
+# Never run this outside the VM.
+HARDENING = """
+- hosts: all[0]
+  become: true
+  tasks:
+    - name: Check the usual guard of roles
+      assert:
+        that: ansible_facts.virtualization_type == 'docker'
+    - name: Change the node's own settings
+      sysctl: {name: "{{ item }}", value: "4096", sysctl_set: true}
+      loop: [net.ipv4.tcp_max_syn_backlog, kernel.msgmax]
+    - name: Try to change the host's settings
+      shell: "{{ item }}"
+      failed_when: false
+      loop:
+        - sysctl -w vm.swappiness=7 kernel.kptr_restrict=2
+        - sysctl -w net.netfilter.nf_conntrack_max=77777
+        - echo fs.suid_dumpable=2 >/etc/sysctl.d/hardening.conf; systemctl restart systemd-sysctl
+        - echo never >/sys/kernel/mm/transparent_hugepage/enabled
+        - echo 64 >/sys/block/vda/queue/read_ahead_kb
+        - systemctl restart systemd-binfmt
+        - rmmod minix
+        - date -s '+1 minute'
+        - busybox hwclock -w -l
+        - stty -F /dev/ttyS0 1200
+        - chmod 0600 /dev/fuse /dev/vda
+        - iptables -A INPUT -p tcp --dport 23 -j DROP
+        - cd /var/lib/docker; head -c 1M /dev/zero >swap; mkswap swap; swapon swap
+      environment: {TZ: EST5}
+"""
+
+DEMO = "make demo"
+PRINT_STATE = "sudo python3 ~/host_state.py"
+USE_AND_REMOVE_CLUSTER = (
+    "cd provision && .venv/bin/provision --cluster swarm play ~/hardening.yml",
+    # systemd also changes the kernel during an orderly shutdown.
+    "sudo docker stop --time 600 swarm-node-1",
+    "cd provision && make down",
+)
+
+ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+
 
 @dataclass(frozen=True)
 class Guest:
@@ -75,12 +133,13 @@ class Guest:
     folder: Path
     port: int
 
-    def command(self, script: str) -> list[str]:
+    def command(self, script: str, *, terminal: bool = False) -> list[str]:
         """Return the ssh command that runs a shell script as the ordinary user."""
         options = {
             "IdentityFile": str(self.folder / "key"),
             "UserKnownHostsFile": "/dev/null",
             "StrictHostKeyChecking": "no",
+            "RequestTTY": "force" if terminal else "auto",
             "LogLevel": "ERROR",
             "ConnectTimeout": "20",
             "ServerAliveInterval": "60",
@@ -89,7 +148,7 @@ class Guest:
         settings = [word for key, value in options.items() for word in ("-o", f"{key}={value}")]
         return ["ssh", *settings, "-p", str(self.port), f"{USER}@127.0.0.1", script]
 
-    def run(self, script: str) -> str:
+    def run(self, script: str, *, terminal: bool = False) -> str:
         """Run a shell script, show its output with the elapsed time, and return the output.
 
         Raises:
@@ -97,9 +156,11 @@ class Guest:
         """
         started = time.monotonic()
         click.secho(f"$ {script.strip()}", bold=True)
-        lines = []
+        setup = "export TERM=xterm; stty cols 120 rows 40; " if terminal else ""
+        lines: list[str] = []
+        recent_texts: deque[str] = deque(maxlen=20)
         with subprocess.Popen(
-            self.command(script),
+            self.command(setup + script, terminal=terminal),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -107,12 +168,68 @@ class Guest:
             errors="replace",
         ) as process:
             assert process.stdout is not None
-            for line in process.stdout:
+            for raw_line in process.stdout:
+                line = ESCAPES.sub("", raw_line)
                 lines.append(line)
+                if line != raw_line:  # a live line is redrawn with another spinner and time
+                    text = re.sub(r"(?<![\w-])[\d:.]+ ?[ms]?|\W", "", line)
+                    if text in recent_texts:
+                        continue
+                    recent_texts.append(text)
+                if not line.strip():
+                    continue
                 click.echo(f"[{format_duration(time.monotonic() - started)}] {line}", nl=False)
         if process.returncode:
             raise click.ClickException(f"exit code {process.returncode}: {script.strip()}")
         return "".join(lines)
+
+    def write(self, name: str, text: str) -> None:
+        """Write a file in the user's home."""
+        subprocess.run(self.command(f"cat >{name}"), input=text, text=True, check=True)
+
+    def lines(self, name: str) -> set[str]:
+        """Return the lines of a file in the user's home."""
+        output = subprocess.check_output(self.command(f"cat {name}"), input="", text=True)
+        return set(output.splitlines())
+
+
+def undocumented_changes(before: set[str], after: set[str]) -> list[str]:
+    """Return the differences between two states that docs/machines.md does not name."""
+    # A module that was loaded adds settings and devices. A changed value also removes a fact.
+    documented = (
+        r"\+ (module|device|setting (?!/proc/sys/fs/binfmt))|. setting \S+/max_user_instances"
+    )
+    changes = [f"- {fact}" for fact in before - after] + [f"+ {fact}" for fact in after - before]
+    values = {fact.split()[1]: fact for fact in after if fact.startswith(("setting", "device"))}
+    return [
+        f"{change} (now: {values[name]})" if (name := change.split()[2]) in values else change
+        for change in sorted(changes)
+        if not re.match(documented, change)
+    ]
+
+
+def problems_of(guest: Guest, command: str) -> Iterator[str]:
+    """Run the command, and yield all problems. Only the demo's cluster is examined and removed."""
+    if command == DEMO:
+        # The state has to be read after Docker was installed. One login runs both commands, so that
+        # the demo starts without the group docker, as it does for a new user.
+        guest.write("host_state.py", Path(__file__).with_name("host_state.py").read_text())
+        guest.write("prepare.sh", PREPARE_HOST)
+        guest.write("hardening.yml", HARDENING)
+        preparation = f"make prerequisites && sh ~/prepare.sh && {PRINT_STATE} >~/before"
+        guest.run(f"cd provision && {preparation} && {command}", terminal=True)
+        for script in USE_AND_REMOVE_CLUSTER:
+            try:
+                guest.run(script)
+            except click.ClickException as error:
+                yield error.message
+        guest.run(f"{PRINT_STATE} >after")
+        changes = undocumented_changes(guest.lines("before"), guest.lines("after"))
+        yield from (f"the host has changed: {change}" for change in changes)
+    else:
+        guest.run(f"cd provision && {command}", terminal=True)
+    if foreign_file := guest.run(FIND_FOREIGN_FILE):
+        yield f"this file does not belong to {USER}: {foreign_file}"
 
 
 def format_duration(seconds: float) -> str:
@@ -158,7 +275,7 @@ def make_disk(folder: Path, release: str) -> None:
 
 @contextmanager
 def boot(folder: Path, memory: int) -> Iterator[Guest]:
-    """Run the VM until the block ends."""
+    """Run the VM until the block ends. If the block fails, leave the VM running."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
@@ -175,17 +292,29 @@ def boot(folder: Path, memory: int) -> Iterator[Guest]:
         *("-device", "virtio-net-pci,netdev=net"),
     ]
     guest = Guest(folder, port)
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL) as machine:
+    log = folder / "qemu.log"
+    with log.open("w") as output:
+        machine = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+        )
+    try:
+        deadline = time.monotonic() + 900
+        while subprocess.run(guest.command("true"), input=b"", capture_output=True).returncode:
+            if machine.poll() is not None or time.monotonic() > deadline:
+                logs = [file.read_text(errors="replace")[-2000:] for file in folder.glob("*.log")]
+                raise click.ClickException("\n".join(["the VM does not answer SSH:", *logs]))
+            time.sleep(2)
         try:
-            deadline = time.monotonic() + 900
-            while subprocess.run(guest.command("true"), capture_output=True).returncode:
-                if machine.poll() is not None or time.monotonic() > deadline:
-                    console = (folder / "console.log").read_text(errors="replace")[-2000:]
-                    raise click.ClickException(f"the VM does not answer SSH:\n{console}")
-                time.sleep(2)
             yield guest
-        finally:
+        except Exception:
+            (folder / KEEP).touch()
+            click.echo(f"The VM keeps running. Log in: {shlex.join(guest.command('')[:-1])}")
+            click.echo(f"Remove it: kill {machine.pid}; rm -r {folder}")
+            raise
+    finally:
+        if not (folder / KEEP).exists():
             machine.terminate()
+            machine.wait()
 
 
 def clone(guest: Guest) -> None:
@@ -201,9 +330,7 @@ def clone(guest: Guest) -> None:
 @click.command()
 @click.option("--release", default="trixie", show_default=True, help="Debian release codename.")
 @click.option("--memory", default=7000, show_default=True, help="VM memory in MiB.")
-@click.option(
-    "--command", default="make demo", show_default=True, help="Command to run in the clone."
-)
+@click.option("--command", default=DEMO, show_default=True, help="Command to run in the clone.")
 def main(release: str, memory: int, command: str) -> None:
     """Run `make demo` on a plain Debian machine as an ordinary user with sudo."""
     tools = ("qemu-system-x86_64", "mmdebstrap")
@@ -211,17 +338,19 @@ def main(release: str, memory: int, command: str) -> None:
         raise click.ClickException(
             f"{', '.join(missing_tools)} not found; apt-get install qemu-system-x86 mmdebstrap"
         )
-    with tempfile.TemporaryDirectory(prefix="ordinary-", dir="/var/tmp") as name:
-        folder = Path(name)
+    folder = Path(tempfile.mkdtemp(prefix="ordinary-", dir="/var/tmp"))
+    try:
         make_disk(folder, release)
         with boot(folder, memory) as guest:
             facts = guest.run(PRINT_FACTS)
             clone(guest)
             started = time.monotonic()
-            guest.run(f"cd provision && {command}")
+            if problems := list(problems_of(guest, command)):
+                raise click.ClickException("\n".join(problems))
             duration = format_duration(time.monotonic() - started)
-            if foreign_file := guest.run(FIND_FOREIGN_FILE):
-                raise click.ClickException(f"this file does not belong to {USER}: {foreign_file}")
+    finally:
+        if not (folder / KEEP).exists():
+            shutil.rmtree(folder, ignore_errors=True)
     click.secho(f"`{command}` passed in {duration} on {facts.splitlines()[0]}", fg="green")
 
 
