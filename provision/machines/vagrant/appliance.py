@@ -10,7 +10,7 @@ import uuid
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from provision.machines.vagrant import programs
+from provision.machines.vagrant import leftovers, programs
 
 Run = Callable[[list[str]], None]
 
@@ -65,5 +65,4 @@ def unregister(work: Path) -> None:
         machine = (work / _ID_FILE).read_text(encoding="ascii")
         programs.run([_MANAGE, "unregistervm", machine, "--delete"])
         (work / _ID_FILE).unlink()
-    for disk in [*work.glob("*.qcow2"), *work.glob("*.vdi")]:
-        programs.run([_MANAGE, "closemedium", "disk", str(disk)])
+    leftovers.close_disks(work)

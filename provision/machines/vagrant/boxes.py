@@ -14,7 +14,7 @@ from provision.machines.driver import Progress
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
 from provision.machines.releases import RELEASES
-from provision.machines.vagrant import appliance, cloud_box, virtualbox
+from provision.machines.vagrant import appliance, cloud_box, leftovers, virtualbox
 from provision.machines.vagrant.image import MIRROR_VARIABLE, Image, architecture
 from provision.machines.vagrant.work import vagrant_without_machines
 
@@ -63,7 +63,10 @@ def ensure(
             return name
         _require_convertible(image, provider)
         file = _file_of(image, progress)
-        with _work_folder() as work, vagrant_without_machines(provider) as vagrant:
+        with (
+            _work_folder(provider, progress) as work,
+            vagrant_without_machines(provider) as vagrant,
+        ):
             if image.kind == "cloud":
                 progress("", f"converting the image for {provider}")
                 file = cloud_box.build(image, file, provider, work)
@@ -145,15 +148,19 @@ def _checksum_of(image: Image) -> download.Checksum | None:
 
 
 @contextlib.contextmanager
-def _work_folder() -> Iterator[Path]:
+def _work_folder(provider: str, progress: Progress) -> Iterator[Path]:
     """Yield an empty folder. Its name is fixed, so that each run cleans up after a killed one."""
     # /tmp may be in memory, and too small for a disk.
     folder = cache_directory() / "box"
+    needs_virtualbox = provider == "virtualbox" or folder.exists()
 
     def remove() -> None:
-        appliance.unregister(folder)
+        if needs_virtualbox:
+            appliance.unregister(folder)
         shutil.rmtree(folder, ignore_errors=True)
 
+    if needs_virtualbox:
+        leftovers.wait_for_copies(folder, progress)
     remove()
     folder.mkdir(exist_ok=True)
     try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import platform
 import threading
 from collections.abc import Mapping, Sequence
@@ -19,7 +20,7 @@ from provision.machines.driver import (
     Progress,
 )
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
-from provision.machines.vagrant import boxes, cloud_box, networks, sizes
+from provision.machines.vagrant import boxes, cloud_box, leftovers, networks, sizes
 from provision.machines.vagrant import image as vagrant_image
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.options import (
@@ -244,6 +245,9 @@ class VagrantDriver:
         shape = folder.read()
         if shape is None or shape["machines"]:
             return
+        if shape["provider"] == "virtualbox":
+            with creation_lock("", lambda _machine, _line: None):
+                leftovers.remove_imports()
         host_address = str(subnets.parse(shape["subnet"])[1])
         vagrant_provider.remove_networks(
             shape["provider"], cluster, shape.get("interfaces_before", ()), host_address
@@ -295,18 +299,21 @@ class VagrantDriver:
         self, cluster: ClusterSpec, shape: Mapping[str, Any], name: str, progress: Progress
     ) -> None:
         failure: MachineError | None = None
-        with machine_lock(ShapeFolder(cluster), name, progress) as lock:
+        folder = ShapeFolder(cluster)
+        with machine_lock(folder, name, progress) as lock, contextlib.ExitStack() as cleanup:
+            if shape["provider"] == "virtualbox" and not folder.host_keys(name):
+                cleanup.enter_context(leftovers.removing_disk_copies(name, progress))
             try:
                 self._vagrant(cluster, name, lock).destroy(vm_name=name)
             except MachineError as error:
                 failure = error
             vagrant_provider.remove_machine(shape["provider"], cluster, name)
-        if vagrant_provider.exists(shape["provider"], name):
-            raise failure or MachineError(
-                f"{name} still exists and was not created by provision",
-                host=name,
-                hint=f"remove it with the tools of {shape['provider']}",
-            )
+            if vagrant_provider.exists(shape["provider"], name):
+                raise failure or MachineError(
+                    f"{name} still exists and was not created by provision",
+                    host=name,
+                    hint=f"remove it with the tools of {shape['provider']}",
+                )
 
     def _up(
         self, cluster: ClusterSpec, name: str, progress: Progress, *, new: bool = False

@@ -41,6 +41,9 @@ _HINTS = {
     r"Failed to connect to socket|virConnectOpen failed": "run `sudo systemctl start libvirtd`",
     r"not within the allowed ranges": "use a --subnet in 192.168.56.0/21, or in a range that "
     "/etc/vbox/networks.conf lists",
+    r"(medium|hard disk|media registry).*(already exists|is locked|VERR_ALREADY_EXISTS)": "run "
+    "`VBoxManage list hdds`, wait until that disk is not locked, and run the same command again; "
+    "if its file is gone, first run `VBoxManage closemedium disk UUID`",
     r"already exists|already taken": "use --cluster with another name, because this one is in use",
     r"Timed out while waiting for the machine": "use --driver-option boot-timeout=1800",
     r"not enough space|No space left|VERR_DISK_FULL": "free disk space, or use a smaller --disk",

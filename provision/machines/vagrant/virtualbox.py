@@ -107,12 +107,12 @@ def remove_network(host_address: str, keep: Sequence[str]) -> None:
             run_checked(["VBoxManage", "hostonlynet", "remove", "--name", network.name])
 
 
-def list_objects(kind: str) -> list[dict[str, str]]:
+def list_objects(kind: str, first_field: str = "Name") -> list[dict[str, str]]:
     """Return the fields of each object that ``VBoxManage list`` prints."""
     objects: list[dict[str, str]] = []
     for line in output_of(["VBoxManage", "list", kind]).splitlines():
         key, _, value = line.partition(":")
-        if key == "Name":
+        if key == first_field:
             objects.append({})
         if objects:
             objects[-1][key] = value.strip()

@@ -14,6 +14,7 @@ from provision.errors import MachineError
 from provision.machines.driver import ClusterSpec, Progress
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
+from provision.machines.vagrant import leftovers
 from provision.machines.vagrant.shape import ShapeFolder
 
 if TYPE_CHECKING:
@@ -134,6 +135,9 @@ def bring_up(
     keys: list[str] = []
     with machine_lock(folder, name, progress) as lock, contextlib.ExitStack() as creation:
         locks = (lock, creation.enter_context(creation_lock(name, progress)))
+        if new and provider == "virtualbox":
+            # By the end of this import, that of a killed run has finished too.
+            creation.callback(leftovers.remove_imports)
         lines: Iterator[str] = vagrant(folder, timeout, name, locks).up(
             vm_name=name,
             provider=provider,

@@ -5,6 +5,7 @@ vboxmanage.py replaces only what needs VirtualBox's kernel module. tests/virtual
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
@@ -94,20 +95,31 @@ def test_a_box_file_is_imported_and_errors_of_virtualbox_are_explained(
     virtualbox.manage("unregistervm", master, "--delete")
 
 
-@pytest.mark.long
-def test_up_boots_debians_image_after_it_was_killed_during_the_conversion(virtualbox):
-    virtualbox.publish_image()
+def kill_up_during(virtualbox, command):
+    """Run `up`, and kill it and its VBoxManage once that has begun a matching command."""
+    (virtualbox.folder / ".provision").mkdir(mode=0o700, exist_ok=True)  # as for the other commands
     with subprocess.Popen(
-        [sys.executable, "-m", "provision", *UP],
+        [sys.executable, "-m", "provision", *UP, "--disk", "25G", *PATIENT],
         cwd=virtualbox.folder,
-        env={**os.environ, **virtualbox.environment},
+        env={**os.environ, **virtualbox.environment, "VBOX_KILL_DURING": command},
         stdout=subprocess.DEVNULL,
         process_group=0,
     ) as process:
-        while not virtualbox.machines():
+        group_file = virtualbox.folder / "VirtualBox" / "group-to-kill"
+        while not group_file.is_symlink():
             assert process.poll() is None
-            time.sleep(0.5)
-        os.killpg(process.pid, signal.SIGKILL)
+            time.sleep(0.05)
+        for group in {process.pid, int(group_file.readlink().name)}:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(group, signal.SIGKILL)
+        group_file.unlink()
+
+
+@pytest.mark.long
+def test_up_boots_debians_image_after_it_was_killed_during_each_copy_of_the_disk(virtualbox):
+    virtualbox.publish_image()
+    for command in ("clonemedium .*qcow2", "export ", "import .*--vmname", "clonemedium .*vmdk"):
+        kill_up_during(virtualbox, command)
     output = virtualbox.provision(*UP, "-v", "--disk", "25G", *PATIENT)
     assert "VirtualBox works; machines are VMs" in output
     assert "downloading" not in output

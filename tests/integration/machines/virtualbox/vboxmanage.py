@@ -15,6 +15,7 @@ Environment:
     VBOX_USER_HOME: the folder of VirtualBox's registry. This program's files are in it too.
     VBOX_NODE_IMAGE: a Docker image with the command `ip`, which users other than root need.
     VBOX_REAL: commands that the real VBoxManage runs nevertheless, separated by spaces.
+    VBOX_KILL_DURING: a pattern for a command during which the test kills this program.
     VBOX_VERSION: another version to report.
 
 Vagrant starts this program hundreds of times, so it runs with ``python -S`` and can import only the
@@ -201,10 +202,24 @@ def run_with_machine(arguments: list[str]) -> None:
             sys.exit(f"VBoxManage: error: this needs the kernel module: {arguments}")
 
 
+def start_and_await_kill(arguments: list[str]) -> None:
+    """Tell the test which process group to kill as soon as VBoxSVC works on a command."""
+    with subprocess.Popen(real_command(*arguments), stderr=subprocess.PIPE) as process:
+        output = b""
+        while b"0%" not in output:
+            byte = process.stderr.read(1)
+            assert byte, output
+            output += byte
+        (HOME / "group-to-kill").symlink_to(str(os.getpgrp()))
+        signal.pause()
+
+
 def main(arguments: list[str]) -> None:
     # The real VBoxSVC would inherit them, and it runs as long as any machine does.
     locks = [path for path in Path("/proc/self/fd").iterdir() if path.resolve().suffix == ".lock"]
     assert not locks, "VBoxManage has inherited a lock"
+    if (pattern := os.environ.get("VBOX_KILL_DURING")) and re.match(pattern, " ".join(arguments)):
+        start_and_await_kill(arguments)
     is_real = arguments[0] in os.environ.get("VBOX_REAL", "").split()
     match [] if is_real else arguments:
         case ["--version"]:

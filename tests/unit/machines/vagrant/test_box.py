@@ -107,4 +107,5 @@ def test_the_temporary_machine_in_virtualbox_is_removed(
         "storageattach",
         "export",
         "unregistervm",
+        "list",
     ]

@@ -139,7 +139,7 @@ def test_an_unusable_file_is_refused_and_kept(tmp_path, fakes, content, suffix, 
     with pytest.raises(UsageError, match=message):
         ensure(f"own.img{suffix}")
     assert (tmp_path / "own.img").read_bytes() == content
-    assert not fakes.calls("VBoxManage")
+    assert all(call[0] == "list" for call in fakes.calls("VBoxManage"))
 
 
 def test_an_image_that_virtualbox_cannot_boot_is_refused_before_the_download(server):
