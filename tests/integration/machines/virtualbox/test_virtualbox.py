@@ -121,7 +121,7 @@ def test_up_boots_debians_image_after_it_was_killed_during_each_copy_of_the_disk
     for command in ("clonemedium .*qcow2", "export ", "import .*--vmname", "clonemedium .*vmdk"):
         kill_up_during(virtualbox, command)
     output = virtualbox.provision(*UP, "-v", "--disk", "25G", *PATIENT)
-    assert "VirtualBox works; machines are VMs" in output
+    assert "an earlier run left it incomplete" in output
     assert "downloading" not in output
     assert virtualbox.machines() == [NODE]
 
