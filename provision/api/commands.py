@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import os
 import signal
-import subprocess
 import sys
+import tempfile
 from dataclasses import dataclass, field
 
+from provision import processes
 from provision.cluster.workspace import VARIABLE
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
@@ -39,25 +40,19 @@ def run_command(store: ClusterStore, command: str, *arguments: str) -> str:
     environment.pop("PYTEST_ADDOPTS", None)  # These options are meant for the caller's pytest.
     # -P keeps files in the current folder from replacing Python's modules.
     program = [sys.executable, "-P", "-m", "provision", "--no-color", "--cluster", store.name]
-    with subprocess.Popen(
-        [*program, command, *arguments],
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
-        start_new_session=True,  # Otherwise, Ctrl-C would arrive twice.
-    ) as process:
-        try:
-            output, _ = process.communicate()
-        except BaseException:
-            process.send_signal(signal.SIGINT)
-            try:
-                process.communicate(timeout=_CLEANUP_TIMEOUT)
-            finally:
-                process.kill()
-            raise
+    # A pipe could fill up while the command cleans up after Ctrl-C.
+    with tempfile.TemporaryFile("w+", errors="replace") as log:
+        process = processes.run(
+            [*program, command, *arguments],
+            env=environment,
+            stdout=log,
+            stderr=log,
+            mode="background",
+            stop_signal=signal.SIGINT,
+            grace=_CLEANUP_TIMEOUT,
+        )
+        log.seek(0)
+        output = log.read()
     if process.returncode:
         raise CommandFailed(
             f"`provision {command}` failed on cluster '{store.name}' with exit code "

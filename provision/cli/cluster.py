@@ -300,7 +300,8 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
 
     has_secrets = open_cluster(ctx).consul is not None
     if rotate is None and has_secrets and sys.stdin.isatty():
-        rotate = click.confirm(f"{name} knows Consul's secrets. Replace them?", default=True)
+        question = f"{name} knows Consul's secrets. Replace them?"
+        rotate = click.confirm(question, default=True, err=not sys.stdout.isatty())
     with open_output(ctx) as output:
         result = revoke(
             settings(ctx).workspace,

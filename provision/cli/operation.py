@@ -90,4 +90,4 @@ def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:
             "not a terminal",
             hint=f"use {option} to confirm it",
         )
-    click.confirm(question, abort=True)
+    click.confirm(question, abort=True, err=not sys.stdout.isatty())

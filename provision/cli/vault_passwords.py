@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from provision import processes
 from provision.cli.ansible_cfg import AnsibleSettings, ansible_settings, read_settings
 from provision.cli.password_options import without_duplicates
 from provision.errors import UsageError
@@ -150,7 +151,9 @@ def _from_script(path: Path, kind: str, name: str) -> str:
     if path.stem.endswith("-client"):
         command += ["--vault-id", name]
     try:
-        process = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
+        process = processes.run(
+            command, stdin=processes.INHERIT, stdout=subprocess.PIPE, text=True, check=True
+        )
     except OSError as error:
         raise UsageError(
             f"cannot run the {kind} password script {path}: {error.strerror}",
@@ -160,4 +163,4 @@ def _from_script(path: Path, kind: str, name: str) -> str:
         raise UsageError(
             f"the {kind} password script {path} failed with exit code {error.returncode}"
         ) from None
-    return process.stdout.strip()
+    return str(process.stdout).strip()

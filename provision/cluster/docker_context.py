@@ -8,6 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from provision import processes
 from provision.cluster import docker_tls, node_ports, tunnels
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import MachineError, UsageError
@@ -63,10 +64,9 @@ def remove_context(machine: ClusterMachine) -> None:
 
 
 def _docker(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
+    return processes.run(
         ["docker", "context", *arguments],
         capture_output=True,
         text=True,
         timeout=_TIMEOUT,
-        check=False,
     )

@@ -18,7 +18,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import IO, Any
 
-from provision import whole_file
+from provision import processes, whole_file
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, Unreachable, UsageError
 from provision.machines.installing import how_to_install
@@ -126,7 +126,7 @@ def password_variables(cluster: Cluster, node: str) -> dict[str, str]:
 
 def start(
     cluster: Cluster, node: str, remote: str, *options: str, **streams: Any
-) -> subprocess.Popen[bytes]:
+) -> processes.Child:
     """Start a shell command on a node, without a terminal.
 
     Parameters:
@@ -134,7 +134,8 @@ def start(
         streams: arguments of ``subprocess.Popen``.
     """
     login = command(cluster, node, *options, "-o", "ClearAllForwardings=yes")
-    return subprocess.Popen([*login, remote], env=environment(cluster, node), **streams)
+    streams.setdefault("stdin", processes.INHERIT)
+    return processes.start([*login, remote], env=environment(cluster, node), **streams)
 
 
 def as_root(cluster: Cluster, node: str, remote: str) -> tuple[str, bytes]:
@@ -172,7 +173,7 @@ def skip_login_output(read: Callable[[int], bytes]) -> None:
         tail = (tail + byte)[-len(end) :]
 
 
-def feed(client: subprocess.Popen[bytes], preamble: bytes, source: IO[bytes] | None) -> None:
+def feed(client: processes.Child, preamble: bytes, source: IO[bytes] | None) -> None:
     """Write bytes and then a file to a process, in the background, because the file may not end."""
     assert client.stdin is not None
     pipe = client.stdin

@@ -11,11 +11,10 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 import tempfile
 from pathlib import Path
 
-from provision import whole_file
+from provision import processes, whole_file
 from provision.cluster.project_file import FILE
 from provision.cluster.workspace import keeps_state
 from provision.machines.places import WORKSPACE
@@ -148,7 +147,7 @@ def _is_common(folder: Path) -> bool:
 
 def _git(folder: Path, *arguments: str) -> str:
     try:
-        process = subprocess.run(["git", *arguments], cwd=folder, capture_output=True, check=False)
+        process = processes.run(["git", *arguments], cwd=folder, capture_output=True)
     except OSError:
         return ""
     return os.fsdecode(process.stdout).strip()

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import socket
-import subprocess
 from collections.abc import Sequence
 
-from provision import hostport
+from provision import hostport, processes
 from provision.cluster import node_ports, node_ssh
 from provision.cluster.machine_lookup import ClusterMachine
 from provision.cluster.tunnels import PortClosed
@@ -67,7 +66,7 @@ def run(machines: Sequence[ClusterMachine], command: Sequence[str]) -> int:
     environment = dict(os.environ)
     for machine in machines:
         environment |= node_ssh.password_variables(machine.cluster, machine.name)
-    code = subprocess.run(command, env=environment, check=False).returncode
+    code = processes.run(command, env=environment, stdin=processes.INHERIT).returncode
     if code == node_ssh.NO_CONNECTION:
         for machine in machines:
             if problem := connection_error(machine):

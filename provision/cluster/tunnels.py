@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision import hostport
+from provision import hostport, processes
 from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
 from provision.errors import MachineError, UsageError
@@ -87,12 +87,10 @@ class Tunnel:
         path = str(self.control_socket).replace("%", "%%")
         command = [client, "-F", os.devnull, "-S", path, "-O", request, *options, "tunnel"]
         try:
-            result = subprocess.run(
+            result = processes.run(
                 command,
-                stdin=subprocess.DEVNULL,
                 capture_output=True,
                 timeout=_TIMEOUT,
-                check=False,
             )
         except subprocess.TimeoutExpired:
             return False
@@ -131,7 +129,7 @@ class Tunnel:
 @contextmanager
 def temporary(
     cluster: Cluster, node: str, remote: int, port: int = 0, timeout: float | None = None
-) -> Iterator[tuple[Tunnel, subprocess.Popen[bytes]]]:
+) -> Iterator[tuple[Tunnel, processes.Child]]:
     """Open a tunnel that ends with the block, or with this process if that is killed.
 
     Parameters:
@@ -237,7 +235,7 @@ def free_port(preferred: int = 0) -> int:
 
 def _start(
     cluster: Cluster, node: str, tunnel: Tunnel, options: list[str], *command: str
-) -> subprocess.Popen[bytes]:
+) -> processes.Child:
     """Start ssh, and wait until it has logged in."""
     settings = [word for option in _OPTIONS for word in ("-o", option)]
     path = str(tunnel.control_socket).replace("%", "%%")
@@ -245,13 +243,13 @@ def _start(
     files = ("-o", f'ControlPath="{path}"', "-E", str(tunnel.log))
     login = node_ssh.command(cluster, node, *files, *settings, *options)
     with tunnel.log.open("ab") as log:
-        client = subprocess.Popen(
+        client = processes.start(
             [*_IGNORE_TERMINAL, *login, *command],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=log,
             env=node_ssh.environment(cluster, node),
-            start_new_session=not node_ssh.has_terminal(),
+            mode="foreground" if node_ssh.has_terminal() else "detached",
         )
     try:
         # ssh has its own timeout, and the user may have to type a passphrase.
@@ -267,7 +265,7 @@ def _start(
     return client
 
 
-def _end(client: subprocess.Popen[bytes]) -> None:
+def _end(client: processes.Child) -> None:
     client.kill()  # OpenSSH 9.2 can miss SIGTERM, and then waits forever.
     client.wait()
     assert client.stdin is not None

@@ -13,12 +13,11 @@ import os
 import pwd
 import shlex
 import stat
-import subprocess
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from provision import whole_file
+from provision import processes, whole_file
 from provision.errors import UsageError
 from provision.machines.places import (
     INVENTORY,
@@ -209,7 +208,7 @@ def _is_committed(folder: Path) -> bool:
     # The configuration of a repository can make git run a program as a file system monitor.
     command = ["git", "-c", "core.fsmonitor=false", "ls-files", "--", folder.name]
     try:
-        process = subprocess.run(command, cwd=folder.parent, capture_output=True, check=False)
+        process = processes.run(command, cwd=folder.parent, capture_output=True)
     except OSError:
         return False
     return bool(process.stdout)

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from provision import processes
 from provision.errors import InventoryError, Location
 from provision.installed_ansible import how_to_install, installed_ansible
 from provision.inventory.model import InventoryData
@@ -140,12 +141,10 @@ def _run(command: Sequence[str], at: Location, **options: Any) -> dict[str, Any]
     title = " ".join((Path(command[0]).name, *command[1:]))
     settings = {"stderr": subprocess.PIPE, **options}
     try:
-        process = subprocess.run(
+        process = processes.run(
             command,
-            stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             timeout=_TIMEOUT,
-            check=False,
             **settings,
         )
     except OSError as error:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 import platform
 import shutil
-import subprocess
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Literal
 
+from provision import processes
 from provision.agent import kernel
 from provision.errors import MachineError, UsageError
 from provision.machines import capabilities, host_limits, registry
@@ -267,7 +267,7 @@ def inotify(file: Path = host_limits.INOTIFY) -> Diagnosis:
 def ssh_client() -> Diagnosis:
     if (path := shutil.which("ssh")) is None:
         return Diagnosis("ssh client", "warn", "not installed", how_to_install("ssh"))
-    version = subprocess.run([path, "-V"], capture_output=True, text=True, check=False).stderr
+    version = processes.run([path, "-V"], capture_output=True, text=True).stderr
     return Diagnosis("ssh client", "ok", version.split(",")[0].strip())
 
 

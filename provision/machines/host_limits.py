@@ -8,6 +8,8 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from provision import processes
+
 INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_NEEDED = 1024
 """Each node's systemd and Docker use dozens of instances. The kernel's default is 128."""
@@ -28,7 +30,7 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
     if current >= INOTIFY_NEEDED:
         return None
     try:
-        subprocess.run(
+        processes.run(
             [*(["sudo", "-n"] if os.geteuid() else []), "tee", str(file)],
             input=str(INOTIFY_NEEDED).encode(),
             capture_output=True,

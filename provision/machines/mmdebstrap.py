@@ -15,12 +15,16 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import IO, TypeVar
 
+from provision import processes
 from provision.errors import MachineError
 from provision.machines.debian_sources import Mirror
 from provision.machines.driver import Progress
 from provision.machines.proxies import apt_options, with_proxies
 
 Result = TypeVar("Result")
+
+CLEANUP_TIMEOUT = 60
+"""Seconds in which an interrupted mmdebstrap unmounts and removes its temporary folder."""
 
 _CHUNK = 1 << 18
 _MIN_MEMORY_FOR_TMPFS = 6 << 30
@@ -135,13 +139,14 @@ def build_root(
     """
     result: Result | None = None
     take_error: MachineError | None = None
-    with subprocess.Popen(
+    with processes.running(
         in_own_group(_in_memory(mmdebstrap_command(release, recipe, mirror))),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         env=with_proxies(),
         cwd="/",  # without root, mmdebstrap's user may not be able to enter the current folder
-        process_group=0,  # if it fails, mmdebstrap sends signals to its whole process group
+        mode="background",  # if it fails, mmdebstrap sends signals to its whole process group
+        grace=CLEANUP_TIMEOUT,
     ) as process:
         assert process.stdout is not None
         assert process.stderr is not None
@@ -153,11 +158,13 @@ def build_root(
             result = take(chunks)
         except BaseException as error:
             if not (isinstance(error, MachineError) and chunks.ended):
-                process.terminate()
+                process.stdout.close()
+                processes.stop(process, grace=CLEANUP_TIMEOUT)
                 raise
             take_error = error  # the tar may be incomplete, or ``take`` rejected a complete one
         finally:
             reporter.join()
+        process.wait()
     if process.returncode:
         if result is not None:
             discard(result)
@@ -186,7 +193,7 @@ def _in_memory(command: list[str]) -> list[str]:
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     if "TMPDIR" in os.environ or memory < _MIN_MEMORY_FOR_TMPFS or not shutil.which("unshare"):
         return command
-    trial = subprocess.run([*prefix, "true"], capture_output=True, check=False)
+    trial = processes.run([*prefix, "true"], capture_output=True)
     return command if trial.returncode else [*prefix, *command]
 
 

@@ -12,6 +12,8 @@ import subprocess
 from collections.abc import Mapping
 from urllib.parse import urlsplit
 
+from provision import processes
+
 
 def download_proxies(environment: Mapping[str, str] = os.environ) -> dict[str, str] | None:
     """Return ``http_proxy``, ``https_proxy`` and ``no_proxy`` for downloads.
@@ -70,7 +72,7 @@ def is_on_loopback(url: str) -> bool:
 def _apt_proxies() -> dict[str, str]:
     """Return apt's proxy URLs by option name, including options for single servers."""
     try:
-        configuration = subprocess.run(
+        configuration = processes.run(
             ["apt-config", "dump"], capture_output=True, check=True, text=True, timeout=10
         ).stdout
     except (OSError, subprocess.SubprocessError):

@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision import hostport
+from provision import hostport, processes
 from provision.errors import MachineError, UsageError
 from provision.machines.destination import Destination, is_ip_address
 from provision.machines.driver import Endpoint
@@ -209,13 +209,11 @@ class UserSsh:
             argv += self._connecting_words()
             try:
                 with files[0].open("wb") as stdout, files[1].open("wb") as stderr:
-                    code = subprocess.run(
+                    code = processes.run(
                         [*argv, script],
-                        stdin=subprocess.DEVNULL,
                         stdout=stdout,
                         stderr=stderr,
                         timeout=TIMEOUT,
-                        check=False,
                     ).returncode
             except subprocess.TimeoutExpired:
                 raise MachineError(
@@ -322,14 +320,12 @@ def _defaults_of(program: str) -> Settings:
 def _settings(words: Sequence[str], name: str | None, program: str = "ssh") -> Settings:
     """Parse the output of ``ssh -G``: https://man.openbsd.org/ssh#G"""
     try:
-        process = subprocess.run(
+        process = processes.run(
             [program, "-G", "-T", *words],
-            stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
             errors="replace",
             timeout=TIMEOUT,
-            check=False,
         )
     except subprocess.TimeoutExpired:
         raise UsageError(

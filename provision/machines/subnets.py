@@ -10,6 +10,7 @@ import subprocess
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
+from provision import processes
 from provision.errors import UsageError
 
 FIRST_HOST = 10
@@ -98,7 +99,7 @@ def candidates(name: str) -> Iterator[ipaddress.IPv4Network]:
 def host_routes() -> dict[ipaddress.IPv4Network, str]:
     """Return the networks to which the host has routes, without the default route."""
     try:
-        output = subprocess.run(
+        output = processes.run(
             ["ip", "-4", "-j", "route"], capture_output=True, check=True, text=True, timeout=5
         ).stdout
         return routes_from_ip(output)
@@ -111,7 +112,7 @@ def host_routes() -> dict[ipaddress.IPv4Network, str]:
 
 def _routes_of_macos() -> dict[ipaddress.IPv4Network, str]:
     try:
-        output = subprocess.run(
+        output = processes.run(
             ["netstat", "-rn", "-f", "inet"], capture_output=True, check=True, text=True, timeout=5
         ).stdout
     except (OSError, subprocess.SubprocessError):

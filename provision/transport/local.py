@@ -11,6 +11,7 @@ import socket
 import subprocess
 from collections.abc import Sequence
 
+from provision import processes
 from provision.errors import PythonMissing, TaskFailed
 from provision.transport.target import Target
 
@@ -18,7 +19,7 @@ from provision.transport.target import Target
 class LocalChannel:
     """Implements ``channel.Channel`` with a socket pair, whose shutdown interrupts a read."""
 
-    def __init__(self, process: subprocess.Popen[bytes], end: socket.socket) -> None:
+    def __init__(self, process: processes.Child, end: socket.socket) -> None:
         self._process = process
         self._end = end
 
@@ -45,9 +46,7 @@ class LocalChannel:
         with contextlib.suppress(OSError):
             self._end.shutdown(socket.SHUT_RDWR)
         if self.exit_status(2.0) is None:
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-            self.exit_status(1.0)
+            processes.stop(self._process, signal.SIGKILL)
 
 
 class LocalConnection:
@@ -64,13 +63,13 @@ class LocalConnection:
         try:
             with theirs:
                 end = theirs.fileno()
-                process = subprocess.Popen(
+                process = processes.start(
                     argv,
                     stdin=end,
                     stdout=end,
                     stderr=end,
                     cwd=self._target.directory,
-                    start_new_session=True,
+                    mode="detached",  # The agent ends by itself when its connection closes.
                 )
         except OSError as error:
             ours.close()

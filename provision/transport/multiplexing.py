@@ -17,6 +17,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from provision import processes
 from provision.agent.loader import MAGIC
 from provision.errors import Unreachable
 from provision.transport import children, login_errors, openssh, users_master
@@ -173,9 +174,8 @@ class OpenSshConnection:
 
     def _master_answers(self) -> bool:
         try:
-            subprocess.run(
+            processes.run(
                 [self._program, "-O", "check", *self.control_path(), *self._arguments],
-                stdin=subprocess.DEVNULL,
                 capture_output=True,
                 timeout=openssh.DEAD_AFTER,
                 check=True,

@@ -15,7 +15,7 @@ import subprocess
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from provision import hostport
+from provision import hostport, processes
 from provision.errors import Unreachable, UsageError
 from provision.transport.target import CLIENTS, Target, check_names, split_jump
 
@@ -246,13 +246,11 @@ def settings(target: Target) -> Settings:
         Unreachable: ssh does not answer.
     """
     try:
-        result = subprocess.run(
+        result = processes.run(
             command(target, "-G"),
-            stdin=subprocess.DEVNULL,
             capture_output=True,
             timeout=SETTINGS_TIMEOUT,
-            start_new_session=True,
-            check=False,
+            mode="background",
         )
     except OSError as error:
         raise UsageError(

@@ -10,6 +10,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
+from provision import processes
 from provision.transport import known_hosts, login_errors, openssh
 from provision.transport.openssh import Settings, as_options
 from provision.transport.target import Target
@@ -75,12 +76,12 @@ def _is_another_machine(target: Target, pinned: set[bytes]) -> bool:
 def _ssh(target: Target, *first: str, remote: str = "") -> bytes | None:
     """Return the output of ssh, or None if it fails."""
     try:
-        return subprocess.run(
+        process = processes.run(
             [*openssh.command(target, *first), *([remote] if remote else [])],
-            stdin=subprocess.DEVNULL,
             capture_output=True,
             timeout=openssh.DEAD_AFTER,
             check=True,
-        ).stdout
+        )
     except (subprocess.SubprocessError, OSError):
         return None
+    return bytes(process.stdout)

@@ -7,7 +7,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -20,6 +19,7 @@ from xml.etree import ElementTree as ET
 
 import click
 
+from provision import processes
 from provision.cli import play
 from provision.cli.ansible_cfg import ansible_settings
 from provision.cli.context import Settings
@@ -128,18 +128,14 @@ class AnsibleRunner:
         sys.stdout.flush()
         with vault.as_files() as files:
             vault_ids = [f"--vault-id={name}@/dev/fd/{file}" for name, file in files.items()]
-            with subprocess.Popen(
+            code = processes.run(
                 [ANSIBLE, *vault_ids, *arguments],
                 env={**os.environ, **color, **variables},
                 pass_fds=list(files.values()),
+                stdin=processes.INHERIT,
+                grace=10,
                 **streams,
-            ) as process:
-                try:
-                    code = process.wait()
-                except KeyboardInterrupt:
-                    process.terminate()
-                    process.wait()
-                    raise
+            ).returncode
         if code == EXIT_ABORTED:
             raise KeyboardInterrupt
         return code if code >= 0 else 1

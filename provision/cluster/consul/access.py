@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
-from provision import hostport
+from provision import hostport, processes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import Node
 from provision.cluster import node_ports, node_ssh, tunnels
@@ -161,7 +161,7 @@ def _require_tokens(cluster: Cluster) -> ConsulTokens:
 @contextmanager
 def tunnel(
     cluster: Cluster, node: str | None, port: int | None, remote: int
-) -> Iterator[tuple[int, subprocess.Popen[bytes]]]:
+) -> Iterator[tuple[int, processes.Child]]:
     """Open a tunnel to the loopback interface of a node while the block runs.
 
     Parameters:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 import shutil
-import subprocess
 import sys
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from provision import processes
 from provision.cluster.images.pack import Tree
 from provision.errors import MachineError, UsageError
 
@@ -107,7 +107,7 @@ def _add_libraries(tree: Tree, program: Path) -> None:
             "adding a program to an image needs ldd, which this machine does not have",
             hint="run the command on Linux",
         )
-    process = subprocess.run(["ldd", str(program)], capture_output=True, text=True, check=False)
+    process = processes.run(["ldd", str(program)], capture_output=True, text=True)
     missing = re.findall(r"(\S+) => not found", process.stdout)
     if missing:
         raise UsageError(
@@ -122,7 +122,7 @@ def _add_libraries(tree: Tree, program: Path) -> None:
 
 def _run(command: list[str], folder: Path, problem: str, hint: str | None = None) -> None:
     """Run a command. If it fails, raise MachineError with the problem and the last output line."""
-    process = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+    process = processes.run(command, cwd=folder, capture_output=True, text=True)
     if process.returncode:
         output = (process.stderr or process.stdout).strip().splitlines()
         raise MachineError(f"{problem}: {output[-1] if output else process.returncode}", hint=hint)

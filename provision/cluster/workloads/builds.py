@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import uuid
@@ -13,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from urllib.parse import urlsplit
 
+from provision import processes
 from provision.agent.docker.build import build as build_on_engine
 from provision.agent.docker.images import content_of, find_image
 from provision.agent.engine_api import Engine
@@ -124,9 +124,7 @@ def _run_client(engine: Engine, build: Build, name: str) -> None:
     command += ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
     options, environment = client_arguments(build.args, os.environ, engine.host)
     sys.stdout.flush()
-    code = subprocess.call(
-        [*command, *options, str(build.context)], env=environment, stdin=subprocess.DEVNULL
-    )
+    code = processes.run([*command, *options, str(build.context)], env=environment).returncode
     if code:
         raise TaskFailed(
             f"cannot build {build.image}: docker build exited with code {code}", hint=_HINT

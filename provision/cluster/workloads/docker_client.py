@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
+from provision import processes
 from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
 from provision.cluster.engines import manager_of
@@ -53,7 +54,7 @@ def _run_local_client(command: Sequence[str], manager: ClusterMachine, url: str)
         **shell_env.without_proxy(url),
     }
     environment.pop("DOCKER_CONTEXT", None)
-    client = subprocess.Popen(command, env=environment)
+    client = processes.start(command, env=environment, stdin=processes.INHERIT)
     while True:
         try:
             return client.wait()

@@ -9,7 +9,6 @@ import platform
 import pwd
 import re
 import shutil
-import subprocess
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -19,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from provision import processes
 from provision.errors import MachineError, UsageError
 from provision.machines.installing import how_to_install
 
@@ -132,8 +132,8 @@ class Engine:
             return "127.0.0.1"
         if parts.scheme != "ssh":
             return parts.hostname
-        settings = subprocess.run(
-            ["ssh", "-G", "--", parts.hostname], capture_output=True, text=True, check=False
+        settings = processes.run(
+            ["ssh", "-G", "--", parts.hostname], capture_output=True, text=True
         ).stdout
         match = re.search(r"^hostname (\S+)$", settings, re.MULTILINE)
         return match[1] if match else parts.hostname

@@ -19,10 +19,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from provision import processes
 from provision.errors import MachineError, UsageError
 from provision.machines.debian_sources import Mirror, host_mirror
 from provision.machines.driver import Progress
-from provision.machines.mmdebstrap import packages
+from provision.machines.mmdebstrap import CLEANUP_TIMEOUT, packages
 from provision.machines.proxies import apt_options, with_proxies
 from provision.machines.vagrant import box_files as files
 from provision.resources import resource
@@ -218,16 +219,15 @@ def _run(command: list[str]) -> None:
         "SOURCE_DATE_EPOCH": os.environ.get("SOURCE_DATE_EPOCH", _EPOCH),
         "E2FSPROGS_FAKE_TIME": _EPOCH,
     }
-    completed = subprocess.run(
+    completed = processes.run(
         command,
         env=environment,
-        stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
         errors="replace",
-        check=False,
-        process_group=0,  # if it fails, mmdebstrap sends signals to its whole process group
+        mode="background",  # if it fails, mmdebstrap sends signals to its whole process group
+        grace=CLEANUP_TIMEOUT,
     )
     if completed.returncode:
         last_lines = "\n".join(completed.stdout.splitlines()[-12:])

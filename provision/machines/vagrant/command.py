@@ -15,6 +15,7 @@ from typing import IO, Any
 
 from vagrant import Vagrant
 
+from provision import processes
 from provision.errors import MachineError
 from provision.machines.vagrant.messages import clean as clean
 from provision.machines.vagrant.messages import error_for
@@ -65,15 +66,13 @@ class Command(Vagrant):
         command = self._make_vagrant_command(args)
         with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
             try:
-                completed = subprocess.run(
+                completed = processes.run(
                     command,
                     cwd=self.root,
                     env=self.env,
-                    stdin=subprocess.DEVNULL,
                     stdout=stdout,
                     stderr=stderr,
                     timeout=QUERY_TIMEOUT,
-                    check=False,
                 )
             except subprocess.TimeoutExpired:
                 raise MachineError(
@@ -96,14 +95,15 @@ class Command(Vagrant):
             tempfile.TemporaryFile() as stderr,
         ):
             output.seek(0, os.SEEK_END)
-            with subprocess.Popen(
+            with processes.running(
                 command,
                 cwd=self.root,
                 env=self.env,
-                stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=stderr,
                 pass_fds=self._locks,
+                stop_signal=signal.SIGINT,
+                grace=_GRACE_PERIOD,
             ) as process:
                 timed_out = threading.Event()
                 timer = threading.Timer(self._timeout, _stop, (process, timed_out))
@@ -117,8 +117,6 @@ class Command(Vagrant):
                         yield line
                 finally:
                     timer.cancel()
-                    if process.poll() is None:
-                        _stop(process, threading.Event())
                     errors = _read_all(stderr)
                     log.write(errors.encode())
         if timed_out.is_set():
@@ -134,7 +132,7 @@ class Command(Vagrant):
             )
 
 
-def _follow(process: subprocess.Popen[bytes], output: IO[bytes]) -> Iterator[str]:
+def _follow(process: processes.Child, output: IO[bytes]) -> Iterator[str]:
     """Yield the lines that a process writes to a file, until it has ended."""
     incomplete = b""
     while True:
@@ -175,11 +173,6 @@ def _command_line(command: Sequence[str]) -> str:
     return " ".join(["vagrant", *command[1:]])
 
 
-def _stop(process: subprocess.Popen[bytes], timed_out: threading.Event) -> None:
+def _stop(process: processes.Child, timed_out: threading.Event) -> None:
     timed_out.set()
-    with contextlib.suppress(ProcessLookupError):
-        process.send_signal(signal.SIGINT)
-        try:
-            process.wait(_GRACE_PERIOD)
-        except subprocess.TimeoutExpired:
-            process.kill()
+    processes.stop(process, signal.SIGINT, _GRACE_PERIOD)

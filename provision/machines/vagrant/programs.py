@@ -7,6 +7,7 @@ import platform
 import subprocess
 from collections.abc import Sequence
 
+from provision import processes
 from provision.machines.vagrant.messages import error_for
 
 _TIMEOUT = 60
@@ -18,14 +19,12 @@ def run(
 ) -> subprocess.CompletedProcess[str] | None:
     """Return the result of a command, or None if it cannot be run or times out."""
     try:
-        return subprocess.run(
+        return processes.run(
             command,
             capture_output=True,
             text=True,
             errors="replace",
             timeout=timeout,
-            check=False,
-            stdin=subprocess.DEVNULL,
             # VirtualBox converts file names with the locale's encoding.
             env={**os.environ, "LC_ALL": "en_US.UTF-8" if _IS_MACOS else "C.UTF-8", "LANGUAGE": ""},
         )

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from base64 import b64encode
 from typing import Any
 
+from provision import processes
 from provision.errors import TemplateError
 from provision.templating.lookups.base import Lookup, Request
 
@@ -21,15 +21,13 @@ def env(request: Request) -> list[Any]:
 def _run(command: str, request: Request) -> bytes:
     """Run a command in the playbook's folder, which is the last one of the search path."""
     cwd = request.scope.search[-1] if request.scope.search else None
-    process = subprocess.run(  # nosec B602 # the purpose of the lookup `pipe`
-        command, shell=True, capture_output=True, cwd=cwd, check=False
-    )
+    process = processes.run(["/bin/sh", "-c", command], capture_output=True, cwd=cwd)
     if process.returncode:
         stderr = process.stderr.decode(errors="replace").strip()
         raise TemplateError(
             f"'{command}' failed with exit code {process.returncode}", hint=stderr[-500:] or None
         )
-    return process.stdout
+    return bytes(process.stdout)
 
 
 def pipe(request: Request) -> list[Any]:
