@@ -1,7 +1,7 @@
 """Select the Consul and the Docker that the tests install. The default is Debian's packages.
 
 PROVISION_TEST_CONSUL  a Consul program. If it lists several like PATH, from the oldest to the
-                       newest, clusters get the first, and the upgrade test goes through the others.
+                       newest, clusters get the last, and the upgrade test goes through them.
 PROVISION_TEST_DOCKER  the URL of Docker's repository or of a mirror, as for docker_repository_url
 
 Tests about a particular source or version name it themselves.
@@ -26,7 +26,7 @@ DEBIAN = {"consul_source": "distribution", "docker_source": "distribution"}
 SOFTWARE = dict(DEBIAN)
 """The variables of the roles."""
 if CONSUL_PROGRAMS:
-    SOFTWARE |= {"consul_source": "file", "consul_file": str(CONSUL_PROGRAMS[0])}
+    SOFTWARE |= {"consul_source": "file", "consul_file": str(CONSUL_PROGRAMS[-1])}
 if DOCKER_REPOSITORY:
     SOFTWARE |= {"docker_source": "docker-ce", "docker_repository_url": DOCKER_REPOSITORY}
 

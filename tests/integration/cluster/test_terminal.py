@@ -23,6 +23,7 @@ from tests.terminal import CTRL_C, on_terminal
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1800)]
 
 UP = "up --nodes 3 --cpus 2 --memory 2048"
+RUNNING = r"[\u2800-\u28ff] +"  # the spinner before a phase
 YES_OR_NO = r"\[[yY]/[nN]\]"
 
 
@@ -61,15 +62,15 @@ def typed(cluster, command):
         long(UP, "installing essential packages"),
         long(UP, "installing the other packages"),
         long(UP, "importing the image"),
-        (UP, "docker : "),
+        (UP, "Install the packages"),
         long(UP, "saving the result"),
-        (UP, "[⠀-⣿] +[Mm]achines"),
-        (UP, "docker : "),
+        (UP, f"{RUNNING}Machines"),
+        (UP, f"{RUNNING}Docker"),
         (UP, None),
-        ("bootstrap swarm", "consul : "),
-        ("bootstrap swarm", "swarm : "),
+        ("bootstrap swarm", f"{RUNNING}Consul"),
+        ("bootstrap swarm", f"{RUNNING}Swarm .*Join"),
         ("bootstrap swarm", None),
-        ("verify", "[⠀-⣿]"),
+        ("verify", RUNNING),
         ("verify", None),
     ],
 )

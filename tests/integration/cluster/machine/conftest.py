@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +10,9 @@ from dataclasses import dataclass
 
 import pytest
 
+from provision.machines.store import ClusterStore
 from tests.integration.machine_cli import MachineCli
+from tests.software import SOFTWARE
 
 
 @dataclass(frozen=True)
@@ -37,6 +40,10 @@ def cli(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cli]:
         *("--engine-registry-mirror", "https://mirror.example"),
         *("--engine-env", 'QUOTED=a "b" \\ 100%'),
     )
+    (folder / ".provision").mkdir(mode=0o700)
+    for name in (first, second):  # `machine create` has no option for variables.
+        store = ClusterStore(folder / ".provision", name)
+        store.write_file(store.secrets.with_name("software.yml"), json.dumps(SOFTWARE))
     try:
         with ThreadPoolExecutor(2) as pool:
             first_creation = pool.submit(
