@@ -102,6 +102,19 @@ def test_a_user_with_sudo_gets_a_running_engine_and_access_to_it(host: Host) -> 
     assert host.docker_version_in_old_login("bob").returncode == 0
 
 
+def test_without_systemd_the_engine_survives_ctrl_c(host: Host) -> None:
+    host.run("systemctl stop docker.socket docker && mv /run/systemd/system /run/systemd/hidden")
+    try:
+        interrupted = "/home/bob/scripts/prerequisites; kill -s INT 0"
+        host.run(f"setsid --wait sh -c '{interrupted}'; sleep 2")
+        assert host.run("docker version").returncode == 0
+    finally:
+        host.run(
+            "kill $(cat /run/docker.pid); while [ -e /run/docker.pid ]; do sleep 0.1; done; "
+            "mv /run/systemd/hidden /run/systemd/system; systemctl start docker"
+        )
+
+
 def test_a_member_of_the_docker_group_needs_no_sudo(host: Host) -> None:
     host.add_user("carol", sudo=False)
     host.run("usermod -aG docker carol && sed -i /^carol:/d /etc/subuid /etc/subgid")
