@@ -258,7 +258,7 @@ def make_disk(folder: Path, release: str) -> None:
         "--variant=minbase",
         f"--include={PACKAGES}",
         *(f"--aptopt={option}" for option in apt_options()),
-        *([f"--keyring={mirror.keyring}"] if mirror.keyring else []),
+        *mirror.mmdebstrap_options,
         *(f"--customize-hook=copy-in {src} {dst}" for src, dst in copies if Path(src).exists()),
         f"--customize-hook=upload {shlex.quote(str(folder / 'key.pub'))} /tmp/key.pub",
         f'--customize-hook=chroot "$1" sh -c {shlex.quote(SETUP)}',

@@ -103,8 +103,7 @@ def mmdebstrap_command(release: str, recipe: Path, mirror: Mirror) -> list[str]:
     if release == "bookworm":
         command.append(f"--setup-hook={_MERGE_USR}")
         command.append('--customize-hook=rm "$1/etc/apt/preferences.d/usrmerge"')
-    if mirror.keyring:
-        command.append(f"--keyring={mirror.keyring}")
+    command += mirror.mmdebstrap_options
     return [*command, release, "-", *mirror.lines]
 
 

@@ -153,8 +153,7 @@ def mmdebstrap_command(box: Box, recipe: Path, mirror: Mirror, archive: Path) ->
         f'--customize-hook=chroot "$1" sh -s < {shlex.quote(str(setup))}',
         *(f"--aptopt={option}" for option in apt_options()),
     ]
-    if mirror.keyring:
-        command.append(f"--keyring={mirror.keyring}")
+    command += mirror.mmdebstrap_options
     return [*command, box.release, str(archive), *mirror.lines]
 
 
