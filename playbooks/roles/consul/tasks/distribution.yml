@@ -54,7 +54,7 @@
     - name: Download the package
       ansible.builtin.shell:
         cmd: |
-          set -eu
+          set -euo pipefail
           archive=$(cat)
           folder=/var/cache/consul-package
           options="-o Dir::Etc::SourceList=$folder/sources.list -o Dir::Etc::SourceParts=-"
@@ -76,6 +76,7 @@
           echo "Cannot download the Consul package of Debian 11. Set PROVISION_DEBIAN_ARCHIVE" \
             "to the URL of the Debian archive, or set consul_file and consul_source: file" >&2
           exit 1
+        executable: /bin/bash
         stdin: "{{ lookup('env', 'PROVISION_DEBIAN_ARCHIVE') }}"
       changed_when: true
 
