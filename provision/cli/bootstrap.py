@@ -53,8 +53,8 @@ def command(
     It changes nothing on a cluster that is already formed and healthy. It first tries the
     cluster's ports between the nodes, and shows how to open those that a firewall blocks.
 
-    On a new cluster, `bootstrap swarm` forms Consul too. Later, it changes only the swarm.
-    A cluster that is declared without Consul gets only a swarm.
+    On a new cluster, `bootstrap swarm` forms Consul too. Later, it starts Consul on new nodes, and
+    restarts no running agent. A cluster that is declared without Consul gets only a swarm.
     """
     from provision.cli.console import open_output
     from provision.cluster.bootstrap import bootstrap

@@ -16,6 +16,8 @@ SECTIONS = {
         "PROVISION_PASSPHRASE": "Passphrase of an [exported cluster](../sharing.md).",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
+        "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
+        "[releases that mirrors have dropped](../node-images.md).",
         "PROVISION_CLOUD_IMAGES": "Mirror of Debian's cloud images, for [VMs](../machines.md).",
     },
     "Folders and terminal": {
