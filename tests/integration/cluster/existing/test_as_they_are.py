@@ -279,7 +279,8 @@ def test_packages_are_installed_despite_noexec_and_an_interrupted_dpkg(site: Sit
     server = site.second
     server.run(
         "systemctl stop docker.socket docker containerd; rm -r /run/systemd/system/*.service.d; "
-        "apt-get purge -y docker.io containerd consul busybox-static"
+        "apt-get purge -y '?installed?name(^docker)' '?installed?name(^containerd)' "
+        "'?installed?name(^consul)' busybox-static; rm -f /usr/local/bin/consul"
     )
     server.run(_HARDEN.format(shell="fish"))
     with changed(server, "dpkg --remove --force-depends libnftables1", "apt-get -y -f install"):

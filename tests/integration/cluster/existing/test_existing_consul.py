@@ -21,6 +21,7 @@ from tests.integration.cluster.existing.servers import (
     existing_servers,
 )
 from tests.integration.command_line import changes
+from tests.software import CONSUL_PROGRAMS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
@@ -43,6 +44,10 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Server]]:
     with existing_servers(tmp_path_factory.mktemp("servers"), 3) as servers:
         a, b, c = servers
         for server in servers:
+            if CONSUL_PROGRAMS:  # Install the program like a package.
+                server.run("mv /usr/local/bin/consul /usr/bin/consul")
+                options = "$DAEMON_ARGS\nEnvironmentFile=-/etc/default/consul\nUser=consul"
+                server.write("/lib/systemd/system/consul.service", UNIT.format(options=options))
             settings = {
                 "datacenter": "fra1",
                 "data_dir": "/opt/consul",
@@ -238,7 +243,8 @@ def test_an_emptied_server_that_runs_again_is_no_survivor(
     for server in (b, c):
         server.run("rm -r /opt/consul/*")
     b.run("systemctl start --no-block consul")
-    eventually(lambda: b.run("ls /opt/consul/raft/raft.db", check=False), "the server has a log")
+    find_log = "find /opt/consul/raft -name raft.db -o -name '*.wal'"
+    eventually(lambda: b.run(find_log, check=False), "the server has a log")
     output = cluster.run("recover", "consul", "--yes").stdout
     assert f"kept: the data of {a.name}\n" in output
     assert f"discarded: {b.name} (has no data)" in output

@@ -24,6 +24,7 @@ from tests.integration.cluster.existing.servers import (
     eventually,
     existing_servers,
 )
+from tests.software import SOFTWARE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
@@ -63,9 +64,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         home = command_line(root / "home")
         home.folder.mkdir()
         inventories = manager.inventory(root / "s1.ini"), worker.inventory(root / "s2.ini")
-        settings = {"source": "distribution"}
-        project = {"name": home.cluster, "servers": inventories}
-        project |= {"docker": settings, "consul": settings}
+        project = {"name": home.cluster, "servers": inventories, "variables": SOFTWARE}
         (home.folder / "provision.yaml").write_text(json.dumps(project))
         home.run("up")
         home.run("bootstrap")

@@ -154,9 +154,10 @@ def test_down_removes_only_its_own_rules_and_names_what_keeps_running(site: Site
         )
 
 
-def test_ipv6_is_refused_with_a_docker_that_has_no_overlay_for_it(site: Site) -> None:
+def test_ipv6_is_refused_only_with_a_docker_that_has_no_overlay_for_it(site: Site) -> None:
     destinations = site.lab.ipv6_only()
     site.lab.on_each(lambda server: server.run("ip -4 address flush dev eth2"))
-    errors = site.cluster.run("plan", *destinations, "--no-consul", expect=2).stderr
-    assert "overlay networks over IPv6 need Docker 25 or later" in errors
-    assert f"{site.lab.servers[0].name} has Docker 20.10" in errors
+    is_old = "version 20.10" in site.lab.servers[0].run("dockerd --version")
+    errors = site.cluster.run("plan", *destinations, "--no-consul", expect=2 * is_old).stderr
+    assert ("overlay networks over IPv6 need Docker 25 or later" in errors) == is_old
+    assert (f"{site.lab.servers[0].name} has Docker 20.10" in errors) == is_old
