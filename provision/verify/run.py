@@ -189,6 +189,8 @@ def _arguments(
     ]
     if not paths:  # only users' own tests may need other plugins, whose import takes time
         arguments.append("--disable-plugin-autoload")
+        # Otherwise -k would also match the names of the folders in which provision is installed.
+        arguments.append(f"--confcutdir={SUITE}")
     if keyword:
         arguments += ["-k", keyword]
     if junit is not None:
