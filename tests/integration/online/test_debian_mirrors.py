@@ -155,8 +155,8 @@ def test_consul_comes_from_the_archive_and_never_from_a_vendor(site, registry):
     script = f"""
         sed -i '1i deb {site.url}/vendor/debian bullseye main' /etc/apt/sources.list
         apt-get -qq update
-        echo {site.url}/empty | sh -c "$1" 2>&1 || echo failed
-        echo {site.url}/archive | sh -c "$1"
+        echo {site.url}/empty | bash -c "$1" 2>&1 || echo failed
+        echo {site.url}/archive | bash -c "$1"
         dpkg-deb --field /var/cache/consul-package/consul.deb
     """
     output = run(f"{registry}/debian:trixie", script, download["cmd"])

@@ -59,7 +59,10 @@
           folder=/var/cache/consul-package
           options="-o Dir::Etc::SourceList=$folder/sources.list -o Dir::Etc::SourceParts=-"
           options="$options -o Dir::State::Lists=$folder/lists -o Dir::Cache=$folder"
-          mirrors=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | awk '!seen[$0]++')
+          sources() { apt-get indextargets --format '$(REPO_URI)' "$@" | awk '!seen[$0]++'; }
+          mirrors=$(sources 'Origin: Debian' 'Label: Debian')
+          # A mirror that republishes Debian, as aptly does, can have another origin.
+          mirrors=${mirrors:-$(sources 'Component: main')}
           for mirror in $mirrors ${archive:+"${archive%/}/debian"}; do
             rm -rf $folder
             mkdir -p $folder/lists/partial
