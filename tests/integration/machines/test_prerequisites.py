@@ -162,6 +162,20 @@ def test_the_next_run_completes_a_killed_installation(host: Host) -> None:
     assert host.run("mmdebstrap --version").returncode == 0
 
 
+def test_a_running_apt_is_waited_for(host: Host) -> None:
+    hold_until_waiting = (
+        "import fcntl, subprocess\n"
+        "lock = open('/var/lib/apt/lists/lock', 'a')\n"
+        "fcntl.lockf(lock, fcntl.LOCK_EX)\n"
+        "with subprocess.Popen('/home/bob/scripts/prerequisites', stdout=-1) as script:\n"
+        "    assert any(b'waiting for' in line for line in script.stdout)\n"
+        "    lock.close()\n"
+        "    script.stdout.read()\n"
+    )
+    script = "dpkg --purge mmdebstrap && python3 - && mmdebstrap --version"
+    assert host.run(script, hold_until_waiting.encode()).returncode == 0
+
+
 def test_a_full_disk_is_named_in_the_error(host: Host) -> None:
     host.run("mkdir /home/dave && mount -t tmpfs -o size=1m tmpfs /home/dave")
     host.add_user("dave", sudo=True)
