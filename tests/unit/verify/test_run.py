@@ -149,3 +149,8 @@ def test_the_message_of_pytest_fail_names_its_line_unless_pytrace_is_false(
     first, second = results(view, tmp_path / "web.py", source)
     assert first.message.endswith("web.py:2: no web")
     assert second.message == "n1 has no web"
+
+
+def test_a_keyword_does_not_match_the_folders_of_the_installation(view: ClusterView) -> None:
+    with pytest.raises(UsageError, match="no check matches"):
+        verify("c", view, keyword="provision and verify")
