@@ -177,7 +177,7 @@ def full_disk_of_the_controller(soak: SoakCluster, node: int) -> None:
         set -e
         copy=$(mktemp -d)
         cp -a {state}/. $copy
-        mount -t tmpfs -o size=4m full {state}
+        mount -t tmpfs -o size=$(($(du -sm $copy | cut -f1) + 4))m full {state}
         cp -a $copy/. {state}
         rm -r $copy
         dd if=/dev/zero of={state}/filler bs=4k 2>/dev/null || true
