@@ -207,12 +207,12 @@ def test_a_rolling_upgrade_loses_no_writes(
     assert "may not be able to read the data" in refused.stderr
     program.write_bytes(original)
     refused = lab.run("consul", "upgrade", "--file", str(program), expect=2)
-    assert f"Consul {version[1]} may not be able to read the data" in refused.stderr
+    assert re.search(rf"Consul {version[1]}\S* may not be able to read the data", refused.stderr)
     # A node without the program stands for a new node, which would need another image.
     lab.on(4, "rm -f /usr/local/bin/consul /usr/bin/consul")
     old_request = ("-e", "consul_source=release", "-e", f"consul_version={version[1]}")
     output = lab.run("up", *old_request).stdout
-    assert f"Consul {version[1]} is declared, but {newer} is installed" in output
+    assert re.search(rf"Consul {version[1]} is declared, but {newer}\S* is installed", output)
     assert all(f"v{newer}" in lab.on(number, "consul version") for number in (1, 4))
     assert_consul_is_healthy(lab)
 
