@@ -16,4 +16,5 @@ __all__ = ["GRACE", "MAX_FOLDER_LENGTH", "Child", "private_path", "start", "stop
 
 def start(argv: Sequence[str], **streams: Any) -> Child:
     """Start a program. The caller must pass it to ``stop``. Raises OSError."""
+    streams.setdefault("stdin", processes.INHERIT)
     return processes.start(argv, mode="background", **streams)

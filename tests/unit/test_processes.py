@@ -59,3 +59,9 @@ def test_the_descendants_in_the_background_end_with_a_killed_parent(tmp_path):
 def test_a_child_that_ignores_the_signal_is_killed_after_a_timeout():
     with pytest.raises(subprocess.TimeoutExpired):
         processes.run(["sh", "-c", "trap '' TERM; exec sleep 600"], timeout=0.2, grace=0.1)
+
+
+def test_the_pipe_lookup_reads_standard_input(tmp_path):
+    command = [sys.executable, "-m", "provision", "run", "all", "-i", "localhost,", "-c", "local"]
+    command += ["-m", "debug", "-a", "msg={{ lookup('pipe', 'cat') }}"]
+    assert b"piped text" in subprocess.check_output(command, input=b"piped text", cwd=tmp_path)

@@ -21,7 +21,9 @@ def env(request: Request) -> list[Any]:
 def _run(command: str, request: Request) -> bytes:
     """Run a command in the playbook's folder, which is the last one of the search path."""
     cwd = request.scope.search[-1] if request.scope.search else None
-    process = processes.run(["/bin/sh", "-c", command], capture_output=True, cwd=cwd)
+    process = processes.run(
+        ["/bin/sh", "-c", command], stdin=processes.INHERIT, capture_output=True, cwd=cwd
+    )
     if process.returncode:
         stderr = process.stderr.decode(errors="replace").strip()
         raise TemplateError(
