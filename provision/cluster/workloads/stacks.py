@@ -276,7 +276,7 @@ def _hint(engine: Engine, failure: ModuleFailed, stack: str) -> str:
         return "put `provision` in front of these commands to run them on a manager"
     if service is None:
         return f"run `provision docker stack ps {stack}` to see the tasks"
-    if "No such image" in failure.message:
+    if "No such image" in failure.message or "failed to resolve reference" in failure.message:
         hint = "run `provision image push IMAGE` to load an image on the nodes without a registry"
     else:
         hint = f"run `provision docker service logs {service}` to see the output of the tasks"

@@ -157,7 +157,8 @@ def test_deploy_stops_waiting_if_no_task_can_start(lab: CommandLine, files: Path
     file.write_text("services: {a: {image: 'lost:1', deploy: {replicas: 3}}}\n")
     started = time.monotonic()
     failed = lab.run("deploy", "stack", "-c", str(file), "lost", expect=2)
-    assert "no task of service lost_a can start: No such image: lost:1" in failed.stderr
+    assert "no task of service lost_a can start: " in failed.stderr
+    assert "lost:1" in failed.stderr and "image push IMAGE" in failed.stderr
     assert time.monotonic() - started < 120  # less than the default timeout of 300 s
     lab.run("deploy", "rm", "--yes", "lost")
 
@@ -175,7 +176,7 @@ def test_a_failed_update_is_rolled_back_and_explained(lab: CommandLine, files: P
     (files / "broken.yml").write_text(text)
     failed = lab.run("deploy", "stack", "-c", str(files / "broken.yml"), "shop", expect=2)
     assert "rollback_completed" in failed.stderr
-    assert "No such image: shop:none" in failed.stderr
+    assert "shop:none" in failed.stderr and "image push IMAGE" in failed.stderr
     assert "rolled back to its previous version (shop:1)" in failed.stderr
     # The swarm may report a completed rollback before its tasks run.
     assert eventually(lambda: services(lab)["shop_web"] == ("shop:1", "2/2"))
