@@ -62,6 +62,6 @@ def test_a_child_that_ignores_the_signal_is_killed_after_a_timeout():
 
 
 def test_the_pipe_lookup_reads_standard_input(tmp_path):
-    command = [sys.executable, "-m", "provision", "run", "all", "-i", "localhost,", "-c", "local"]
+    command = [sys.executable, "-m", "provision", "run", "all", "-i", "localhost,"]
     command += ["-m", "debug", "-a", "msg={{ lookup('pipe', 'cat') }}"]
     assert b"piped text" in subprocess.check_output(command, input=b"piped text", cwd=tmp_path)
