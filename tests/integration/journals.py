@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 
 LINES = 40
+DOCKER = shutil.which("docker") or "docker"  # The failed test may have changed PATH.
 
 
 def journals(prefix: str) -> str:
     """Return the last log lines of Consul and Docker on every node whose name has this prefix."""
-    command = ["docker", "ps", "--filter", f"name=^{prefix}", "--format", "{{.Names}}"]
+    command = [DOCKER, "ps", "--filter", f"name=^{prefix}", "--format", "{{.Names}}"]
     names = subprocess.run(command, capture_output=True, text=True, timeout=60).stdout.split()
     return "\n".join(f"=== {name}\n{_journal(name)}" for name in sorted(names))
 
@@ -17,7 +19,7 @@ def journals(prefix: str) -> str:
 def _journal(node: str) -> str:
     units = ("-u", "consul", "-u", "docker")
     journalctl = ["journalctl", *units, "-n", str(LINES), "--no-pager", "-o", "short-iso"]
-    command = ["docker", "exec", node, *journalctl]
+    command = [DOCKER, "exec", node, *journalctl]
     try:
         result = subprocess.run(command, capture_output=True, text=True, timeout=60)
     except subprocess.TimeoutExpired:
