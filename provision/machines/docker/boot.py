@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from docker.models.containers import Container
 
 # In seconds. Booting takes 5 s on an idle machine, and much longer with many nodes on a slow one.
-BOOT_TIMEOUT = 120
+BOOT_TIMEOUT = 300
 _SSH_TIMEOUT = 15
 
 # A single command authorizes the cluster's key, waits for systemd and prints the host keys.
@@ -40,7 +40,9 @@ systemctl list-units --failed --plain --no-legend 2>/dev/null | sed 's/^/failed 
 for file in /etc/ssh/ssh_host_*_key.pub; do echo "key $(cat "$file")"; done
 """
 
-_ANSI = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
+_ANSI = re.compile(r"\x1b(?:\[[0-9;?]*[A-Za-z]|M)|\r")
+# systemd redraws this line twice per second while it waits for a unit.
+_WAITING = re.compile(r"^\[[ *]+\] (?:\(\d+ of \d+\) )?(.*) \([^()]*\)$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,14 +141,19 @@ def logs(engine: Engine, name: str, lines: int = 20) -> str:
     """Return a node's last console lines and, if it is running, the warnings in its journal."""
     with docker_errors(f"read the logs of {name}", name):
         raw: bytes = engine.client.api.logs(name, tail=lines)
-    console = _ANSI.sub("", raw.decode(errors="replace"))
-    text = [line.rstrip() for line in console.splitlines() if line.strip()]
+    text = console_lines(raw.decode(errors="replace"))
     try:
         command = ["journalctl", "-b", "-q", "--no-pager", "-p", "warning", "-n", str(lines)]
         text += execute(engine, name, command).splitlines()
     except MachineError:
         pass  # the node is not running, so only its console is available
     return "\n".join(text[-lines:])
+
+
+def console_lines(console: str) -> list[str]:
+    """Return the distinct lines of a console, without colors and animations."""
+    lines = (_WAITING.sub(r"\1", line.rstrip()) for line in _ANSI.sub("", console).splitlines())
+    return list(dict.fromkeys(filter(None, lines)))
 
 
 def _retry_hint(engine: Engine, name: str) -> str:
