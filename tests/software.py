@@ -32,6 +32,9 @@ if DOCKER_REPOSITORY:
 
 OPTIONS = ("-e", json.dumps(SOFTWARE))
 
+NO_REGISTRY = "127.0.0.1:9/"
+"""A prefix for images that do not exist. Without it, a node asks Docker Hub."""
+
 _INSTALLING_COMMANDS = (["up"], ["test"], ["image", "bake"])
 
 

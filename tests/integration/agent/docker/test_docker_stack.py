@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from provision.compose import Source, load_stack
 from provision.errors import DataError
+from tests.software import NO_REGISTRY
 
 from .archives import make_image
 from .swarms import remove_swarm
@@ -139,9 +142,9 @@ def test_a_stack_is_deployed_changed_pruned_and_removed(deploy, manager, call):
 def test_a_failed_update_reports_its_cause(deploy):
     one_replica = FILE.replace("replicas: ${N:-2}", "replicas: 1")
     assert "failed" not in deploy(one_replica)
-    failed = deploy(one_replica, variables={"TAG": "none"})
+    failed = deploy(one_replica.replace("image: ", f"image: {NO_REGISTRY}", 1))
     assert failed["failed"]
-    assert "No such image" in failed["msg"]
+    assert re.search(f"rejected: .*{NO_REGISTRY}", failed["msg"])
     assert f"{NAME}_web" in failed["stack_spec_diff"]
 
 

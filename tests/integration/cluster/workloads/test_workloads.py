@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import shutil
 import ssl
 import time
@@ -23,6 +24,7 @@ from tests.contract.cluster_outputs import OF_WEB_EXAMPLE, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
+from tests.software import NO_REGISTRY
 
 from .hammer import Hammer, get
 
@@ -172,7 +174,7 @@ def test_deploy_reports_the_line_of_an_error_in_a_file(lab: CommandLine, files: 
 
 
 def test_a_failed_update_is_rolled_back_and_explained(lab: CommandLine, files: Path) -> None:
-    text = STACK.replace("shop:1", "shop:none")
+    text = STACK.replace("shop:1", f"{NO_REGISTRY}shop:none")
     (files / "broken.yml").write_text(text)
     failed = lab.run("deploy", "stack", "-c", str(files / "broken.yml"), "shop", expect=2)
     assert "rollback_completed" in failed.stderr
@@ -234,7 +236,7 @@ PLAY = """
   tasks:
     - docker_swarm_service:
         name: solo
-        image: "shop:{version}"
+        image: "{image}"
         args: [-h, /]
         mounts: [{{type: volume, target: /data}}]
         endpoint_mode: dnsrr
@@ -247,14 +249,14 @@ PLAY = """
 
 def test_docker_swarm_service_waits_and_reports_a_rollback(lab: CommandLine, files: Path) -> None:
     file = files / "solo.yml"
-    file.write_text(PLAY.format(node=lab.node(1), version="1"))
+    file.write_text(PLAY.format(node=lab.node(1), image="shop:1"))
     lab.run("play", str(file))
     assert services(lab)["solo"] == ("shop:1", "1/1")
     assert "changed=0" in lab.run("play", str(file)).stdout
-    file.write_text(PLAY.format(node=lab.node(1), version="none"))
+    file.write_text(PLAY.format(node=lab.node(1), image=f"{NO_REGISTRY}shop:none"))
     failed = lab.run("play", str(file), expect=2)
     assert "rollback_completed" in failed.stdout
-    assert "No such image: shop:none" in failed.stdout
+    assert re.search("rejected: .*shop:none", failed.stdout)
     docker(lab, "service", "rm", "solo")
 
 
