@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 # In seconds. Booting takes 5 s on an idle machine, and much longer with many nodes on a slow one.
 BOOT_TIMEOUT = 300
+_WATCH_TIMEOUT = 60  # for one command, well below the timeout of a request to the Engine
 _SSH_TIMEOUT = 15
 
 # A single command authorizes the cluster's key, waits for systemd and prints the host keys.
@@ -83,12 +84,12 @@ def wait(engine: Engine, container: Container, endpoint: Endpoint, public_key: s
         MachineError: the node did not boot; the hint contains its last log lines.
     """
     name = str(container.name)
-    environment = {"KEY": public_key, "TIMEOUT": str(BOOT_TIMEOUT)}
+    environment = {"KEY": public_key, "TIMEOUT": str(_WATCH_TIMEOUT)}
     try:
         # A busy Engine sometimes ends the output of a command that is still running.
         for _ in attempts(BOOT_TIMEOUT):
             boot = parse_boot(execute(engine, name, ["sh", "-c", _WATCH_BOOT], environment))
-            if boot.state != "unknown":
+            if boot.state in ("running", "degraded"):
                 break
     except MachineError as error:
         raise MachineError(

@@ -8,7 +8,7 @@ import pytest
 
 from provision.errors import UsageError
 from provision.machines import host_limits
-from provision.machines.docker.boot import Boot, parse_boot
+from provision.machines.docker.boot import Boot, console_lines, parse_boot
 from provision.machines.docker.engine_host import check_shape, disk_note
 from provision.machines.docker.labels import CLUSTER, owner_labels, require_owner
 from provision.machines.driver import ClusterSpec, MachineSpec
@@ -115,3 +115,15 @@ def test_name_servers_on_the_loopback_are_ignored(tmp_path: Path) -> None:
     real.write_text("# by hand\nsearch x\nnameserver 192.0.2.1\nnameserver 192.0.2.2\n")
     assert host_limits.nameservers([stub, real]) == ["192.0.2.1", "192.0.2.2"]
     assert host_limits.nameservers([stub, tmp_path / "none"]) == []
+
+
+def test_a_unit_that_systemd_waits_for_is_shown_once() -> None:
+    console = (
+        "[\x1b[0;32m  OK  \x1b[0m] Started ssh.service.\r\n"
+        "[**    ] Job containerd.service/start running (1min 20s / 2min 7s)\r\n"
+        "\x1bM\r\x1b[K[ ***  ] (1 of 2) Job containerd.service/start running (1min 21s / 2min)\r\n"
+    )
+    assert console_lines(console) == [
+        "[  OK  ] Started ssh.service.",
+        "Job containerd.service/start running",
+    ]
