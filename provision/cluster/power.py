@@ -267,11 +267,16 @@ def _wait_for_engines(operation: Operation, timeout: float) -> list[status.NodeS
         findings = [
             Finding(row.name, row.faults[0].problem)
             for row in rows
-            if row.state != "running" or row.problem or row.docker == status.SILENT
+            if row.state != "running" or row.problem or _is_engine_due(row)
         ]
         if not findings:
             return rows
     raise _unhealthy(findings, timeout)
+
+
+def _is_engine_due(row: status.NodeStatus) -> bool:
+    """Return whether a silent Engine should start. Until `up` has installed a node, it may not."""
+    return row.docker == status.SILENT and row.consul != status.MISSING
 
 
 def _unhealthy(findings: Sequence[Finding], timeout: float) -> MachineError:
