@@ -24,6 +24,7 @@ from provision.machines.places import cache_directory
 from provision.machines.vagrant import box as vagrant_box
 from provision.machines.vagrant import box_files as vagrant_box_files
 from provision.resources import resource
+from tests.integration.machine_cli import MachineCli
 
 NODES = int(os.environ.get("PROVISION_TEST_VMS", "3"))
 # The box includes the Docker Engine and the dependencies of Consul's package, because an emulated
@@ -166,3 +167,14 @@ def cluster(machines: Cluster) -> Cluster:
     machines.ssh(machines.nodes[0], "docker swarm update --dispatcher-heartbeat 1m")
     machines.provision("verify")
     return machines
+
+
+@pytest.fixture(scope="module")
+def cli(cluster: Cluster) -> MachineCli:
+    variables = {**environment(cluster.folder), "DOCKER_CONFIG": str(cluster.folder / "docker")}
+    return MachineCli(cluster.folder, variables, timeout=1800)
+
+
+@pytest.fixture(scope="module")
+def machine(cluster: Cluster) -> str:
+    return cluster.nodes[-1]

@@ -1,12 +1,11 @@
 """Run `provision machine` commands on a VM, as users of docker-machine do.
 
 tests/integration/cluster/machine tests every option on container nodes. The tests in this file
-cover behavior that depends on the driver. They share the last machine, which the last test removes.
+cover behavior that depends on the driver. They share the last machine.
 """
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -14,22 +13,11 @@ import pytest
 from tests.integration.command_line import changes
 from tests.integration.machine_cli import MachineCli
 
-from .conftest import Cluster, environment
+from .conftest import Cluster
 
 pytestmark = [pytest.mark.vm, pytest.mark.scenario, pytest.mark.timeout(7200)]
 
 READ_BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
-
-
-@pytest.fixture(scope="module")
-def cli(cluster: Cluster) -> MachineCli:
-    variables = {**environment(cluster.folder), "DOCKER_CONFIG": str(cluster.folder / "docker")}
-    return MachineCli(cluster.folder, variables, timeout=1800)
-
-
-@pytest.fixture(scope="module")
-def machine(cluster: Cluster) -> str:
-    return cluster.nodes[-1]
 
 
 def test_address_url_status_version_and_settings_are_shown(
@@ -124,21 +112,3 @@ def test_the_machine_stops_starts_and_restarts(
     assert len(set(boot_ids)) == 3
     cluster.ssh(machine, "systemctl is-system-running --wait || true")
     cluster.provision("verify")
-
-
-def test_rm_removes_the_machine_and_its_disk(
-    cluster: Cluster, cli: MachineCli, machine: str
-) -> None:
-    refusal = cli.run("machine", "rm", "-y", machine, expect=2)
-    assert "swarm" in refusal.stderr
-    assert "still declared" in cli.machine("rm", "-f", machine)
-    assert cli.machine("ls", "-q").split() == cluster.nodes[:-1]
-    for listing in (["list", "--all", "--name"], ["vol-list", "default"]):
-        result = subprocess.run(
-            ["virsh", "-q", "-c", "qemu:///system", *listing],
-            capture_output=True,
-            text=True,
-            check=True,
-        )
-        assert cluster.nodes[0] in result.stdout, listing
-        assert machine not in result.stdout, listing
