@@ -58,13 +58,16 @@ _RECORD = re.compile(r"\d+,[^,]*,(?P<type>[\w-]+),(?P<data>.*)")
 # Vagrant's notices about Ruby and experimental features, and VBoxManage's progress and source code.
 _NOISE = re.compile(
     r".*warning: .*\.rb|/\S+\.rb:|==> vagrant:|\d+%\.\.\.|Progress state: "
-    r"|(Stderr: )?VBoxManage: error: Context: "
+    r"|(Stderr: )?VBoxManage: error: Context: |\s+from \S+:\d+:in "
 )
+
+# If Vagrant crashes, the reason follows the first location of Ruby's backtrace.
+_CRASH = re.compile(r"^/\S+:\d+:in [`'][^']*': ")
 
 
 def error_for(command_line: str, code: int, output: str) -> MachineError:
     """Return the error of a command that failed, with a hint if the problem is known."""
-    lines = [clean(line) for line in _decode(output).split("\n")]
+    lines = [_CRASH.sub("", clean(line)) for line in _decode(output).split("\n")]
     lines = [line.replace("VBoxManage: error: ", "") for line in lines if not _NOISE.match(line)]
     lines = [" ".join(line.split()) for line in lines if line.strip()]
     hints = [hint for pattern, hint in _HINTS.items() if re.search(pattern, " ".join(lines), re.I)]

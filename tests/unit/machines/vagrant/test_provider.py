@@ -250,3 +250,13 @@ def test_networks_that_may_be_the_users_are_not_removed(manage: Fakes, tmp_path:
     manage.answer("VBoxManage list --long vms", code=1)
     vagrant_provider.remove_networks("virtualbox", cluster(tmp_path), [], "192.168.57.1")
     assert {call[0] for call in manage.calls("VBoxManage")} == {"list"}
+
+
+@pytest.mark.parametrize("method", ["`create'", "'Libvirt::Domain#create'"])
+def test_a_crash_of_vagrant_shows_its_reason_instead_of_the_backtrace(method):
+    reason = "Call to virDomainCreate failed: No space left on device (Libvirt::Error)"
+    output = f"/gems/action.rb:7:in {method}: {reason}\n"
+    output += "\tfrom /gems/warden.rb:48:in `call'\n" * 30
+    error = failure(["vagrant", "up"], 1, output)
+    assert error.message == f"`vagrant up` failed: {reason}"
+    assert "free disk space" in error.hint
