@@ -113,6 +113,16 @@ def test_a_question_stays_visible_and_a_refusal_changes_nothing(cluster, command
     assert (cluster.state / "inventory.yml").read_text() == state
 
 
+def test_machine_rm_asks_about_a_node_outside_the_swarm(cluster):
+    cluster.run("up", "--nodes", "4", "--no-install")
+    for keys, code in (("n\n", EXIT_ABORTED), ("y\n", 0)):
+        with typed(cluster, f"machine rm {cluster.node(4)}") as terminal:
+            terminal.answer(YES_OR_NO, keys)
+            terminal.finish(code)
+        assert (cluster.node(4) in cluster.run("machine", "ls", "-q").stdout) == bool(code)
+    cluster.run("up", "--nodes", "3", "--yes")
+
+
 def test_a_question_is_visible_if_the_output_goes_to_a_file(cluster):
     command = ["sh", "-c", '"$0" -m provision down >log', sys.executable]
     with on_terminal(command, cluster.folder) as terminal:
