@@ -220,7 +220,7 @@ def test_the_registry_serves_only_nodes(lab: CommandLine, files: Path) -> None:
     image = f"{address}/shop:2"
     lab.on(3, f"docker pull -q {image}")
     docker(lab, "service", "update", "--image", image, "shop_web")
-    assert services(lab)["shop_web"] == (image, "2/2")
+    assert eventually(lambda: services(lab)["shop_web"] == (image, "2/2"))
     tls_files = Path(variables["registry_tls_files"])
     context = ssl.create_default_context(cafile=str(tls_files / "ca.pem"))
     with pytest.raises(OSError):
@@ -304,7 +304,8 @@ def test_a_rebuild_is_deployed_and_rolled_back(lab: CommandLine, tmp_path: Path)
         (tmp_path / "index.html").write_text(page)
         output = lab.run(*deploy, "--build-on-manager").stdout
         assert serves(lab, page)
-    assert ": 1 of 2 layers" in output
+    needs_all_layers = "io.containerd.snapshotter" in lab.on(2, "docker info")
+    assert f": {2 if needs_all_layers else 1} of 2 layers" in output
     assert "nothing to change" in lab.run(*deploy, "--build-on-manager").stdout
     assert "nothing to change" in lab.run(*deploy).stdout
     docker(lab, "service", "rollback", "--detach", "built_web")
