@@ -373,7 +373,7 @@ def claim_stdio() -> Tuple[int, int]:
 
 
 def prepare_process() -> None:
-    """Set up what modules rely on: working directory, umask, locale, and a PATH with sbin.
+    """Set up what modules rely on: working directory, umask, locale, and a complete PATH.
 
     The working directory is where the login or the local agent started, or the user's home if that
     directory is not accessible.
@@ -386,7 +386,8 @@ def prepare_process() -> None:
         os.chdir("/")
     os.environ.update(LC_ALL="C.UTF-8", LANG="C.UTF-8")
     path = [part for part in os.environ.get("PATH", "/usr/bin:/bin").split(":") if part]
-    os.environ["PATH"] = ":".join(path + [part for part in SBIN if part not in path])
+    missing = [part for part in (*SBIN, "/usr/local/bin") if part not in path]
+    os.environ["PATH"] = ":".join(path + missing)
 
 
 def main(scratch: Optional[str] = None) -> None:

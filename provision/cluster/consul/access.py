@@ -33,6 +33,9 @@ VARIABLES = (
 )
 """https://developer.hashicorp.com/consul/commands#environment-variables"""
 
+FIND_PROGRAM = "PATH=$PATH:/usr/local/bin; "
+"""The start of a script that runs `consul`, because a login's PATH may lack its folder."""
+
 # The token is the first line of the input. `read` stops there, so consul reads the rest.
 _WITH_TOKEN = 'IFS= read -r CONSUL_HTTP_TOKEN && export CONSUL_HTTP_TOKEN && exec consul "$@"'
 
@@ -111,7 +114,7 @@ def run_consul(
     consul = cluster.consul
     target = find(cluster, node)
     script = 'exec consul "$@"' if consul is None else _WITH_TOKEN
-    remote_command = shlex.join(["sh", "-c", script, "consul", *arguments])
+    remote_command = shlex.join(["sh", "-c", FIND_PROGRAM + script, "consul", *arguments])
     client = node_ssh.start(cluster, target.name, remote_command, stdin=subprocess.PIPE)
     preamble = "" if consul is None else token(consul, management=management) + "\n"
     node_ssh.feed(client, preamble.encode(), stdin)

@@ -15,7 +15,7 @@ from provision import hostport
 from provision.access.view import Node
 from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
-from provision.cluster.consul.access import find
+from provision.cluster.consul.access import FIND_PROGRAM, find
 from provision.cluster.consul.reconcile import reconcile, record_issuer, summary
 from provision.cluster.consul.snapshot import origin_of
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
@@ -188,5 +188,5 @@ def _run(
     cluster: Cluster, node: Node, script: str, stdin: bytes, *, stdout: IO[bytes] | None = None
 ) -> bytes:
     """Run a script on a node with OpenSSH, which supports input of any size."""
-    remote = shlex.join(["sh", "-ec", script])
+    remote = shlex.join(["sh", "-ec", FIND_PROGRAM + script])
     return node_ssh.stream(cluster, node.name, remote, stdin=stdin, stdout=stdout)

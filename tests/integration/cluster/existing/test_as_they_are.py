@@ -231,6 +231,17 @@ def test_hardened_servers_become_a_cluster_under_their_own_names(site: Site) -> 
     assert site.second.run("systemctl is-enabled docker").strip() == "enabled"
 
 
+def test_consul_is_found_outside_the_path_of_the_login(site: Site) -> None:
+    """HashiCorp's program is installed in /usr/local/bin."""
+    path = site.first.run("command -v consul").strip()
+    move = "mv {} /usr/consul; mv /usr/consul {}".format
+    target = "/usr/local/bin/consul"
+    with changed(site.first, move(path, target), move(target, path)):
+        assert FQDN in site.cli.run("consul", "members").stdout
+        site.cli.run("consul", "backup", "consul.snap")
+        site.cli.run("status")
+
+
 def test_node_commands_take_the_name_in_the_cluster(site: Site) -> None:
     name = site.second.address
     site.cli.run("node", "label", name, "disk=ssd")
