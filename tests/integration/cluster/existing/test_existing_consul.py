@@ -154,7 +154,9 @@ def test_bootstrap_adopts_consul_with_its_data_and_settings(
 ) -> None:
     a, b, _ = servers
     original = a.run(f"cat {CONFIG}")
+    a.run("touch /opt/consul/server_metadata.json")  # Newer servers do not start without access.
     cluster.run("bootstrap", "consul")
+    assert not a.run("find /opt/consul ! -user consul")
     assert value(cluster) == "precious"
     assert not any(cluster.verify("-k", "consul and not formed").values())
     assert KEY in cluster.run("consul", "keyring", "-list").stdout

@@ -24,7 +24,10 @@ _PENDING = service.RECORDS / "pending.json"
 
 _OLDEST_VERSION = (1, 8, 7)
 _PORTS = {"dns": 8600, "http": 8500, "serf_lan": 8301, "serf_wan": 8302, "server": 8300}
-_DATA = ("raft", "serf", "node-id", "services", "checks", "checkpoint-signature", "acl-tokens.json")
+_DATA = (
+    *("raft", "serf", "node-id", "services", "checks", "checkpoint-signature", "acl-tokens.json"),
+    *("server_metadata.json", "auto-config.json", "hcp-config"),
+)
 
 # The role's files replace these settings. All others are kept.
 _REPLACED = frozenset(
