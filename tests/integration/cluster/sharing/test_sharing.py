@@ -6,6 +6,7 @@ The tests share one cluster with two drivers and depend on their order. The last
 from __future__ import annotations
 
 import json
+import re
 import socket
 import ssl
 import subprocess
@@ -210,7 +211,9 @@ def assert_access_is_refused(workspace: Workspace, node: str) -> None:
     assert ssh_result.returncode == 255
     assert "Permission denied" in ssh_result.stderr
     docker_result = workspace.docker(node, "info")
-    assert "tls: bad certificate" in docker_result.stderr + docker_result.stdout
+    assert re.search(
+        "remote error: tls: .*certificate", docker_result.stderr + docker_result.stdout
+    )
 
 
 def join_tokens(shared: SharedCluster) -> list[str]:
