@@ -105,8 +105,8 @@ def commit(engine: Engine, container: str, name: str, base: str, description: st
         MachineError: the node cannot be cleaned, or the Engine fails to commit it.
     """
     execute(engine, container, ["sh", "-c", _cleanup_script()])
-    with docker_errors(f"commit {container}", container):
-        node = engine.client.containers.get(container)
+    with docker_errors(f"commit {container}", container), engine.for_images() as client:
+        node = client.containers.get(container)
         # Kill instead of stop, because a shutdown would write logs again.
         node.kill()
         node.wait()

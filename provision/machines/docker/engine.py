@@ -11,7 +11,7 @@ import re
 import shutil
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -37,6 +37,7 @@ _FULL_DISK_HINT = (
 
 # Timeout in seconds for one response. Requests that start a node wait until it has booted.
 _TIMEOUT = 180
+_IMAGE_TIMEOUT = 3600
 
 # A placeholder for the first client, which only asks the Engine for its API version.
 _ANY_VERSION = "1.41"
@@ -199,6 +200,10 @@ class Engine:
             return client(str(client(_ANY_VERSION).version(api_version=False)["ApiVersion"]))
         except (RequestException, SSHException, OSError) as error:
             raise DockerException(str(error)) from error
+
+    def for_images(self) -> closing[DockerClient]:
+        """Return a client for requests that the Engine answers only after writing a whole image."""
+        return closing(self.connect(_IMAGE_TIMEOUT))
 
     def _connect(self) -> tuple[str | None, DockerClient | None]:
         from docker.errors import DockerException

@@ -332,8 +332,8 @@ class NodeImages:
         self._engine.client.images.remove(image, force=True)
 
     def _import(self, chunks: Iterator[bytes]) -> str:
-        with docker_errors("import the node image"):
-            response = self._engine.client.api.import_image_from_stream(
+        with docker_errors("import the node image"), self._engine.for_images() as client:
+            response = client.api.import_image_from_stream(
                 chunks, changes=configuration(self._recipe)
             )
         result = json.loads(response.strip().splitlines()[-1])
