@@ -34,6 +34,22 @@ class Terminal:
         """Return all output so far, without control sequences."""
         return re.sub(r"\x1b\[[0-9;?]*[A-Za-z]|\r", "", self._output.decode(errors="replace"))
 
+    @property
+    def lines(self) -> list[str]:
+        """Return the lines that remain visible. Fail if the program has erased earlier ones."""
+        lines = [""]
+        for part in re.split(r"(\x1b\[[0-9;?]*[A-Za-z]|\n)", self._output.decode(errors="replace")):
+            if part == "\n":
+                lines.append("")
+            elif part == "\x1b[1A":
+                lines.pop()
+                assert lines, f"the cursor has moved above the first line: {self.text[:3000]}"
+            elif part == "\x1b[2K":
+                lines[-1] = ""
+            elif not part.startswith("\x1b"):
+                lines[-1] += part.replace("\r", "")
+        return lines
+
     def type(self, keys: str) -> None:
         os.write(self._descriptor, keys.encode())
 
@@ -59,6 +75,7 @@ class Terminal:
             assert time.monotonic() < deadline, f"the program hangs: {self.text[-3000:]}"
         assert self.process.wait() == expect, self.text[-3000:]
         assert self._output.rfind(_SHOW_CURSOR) >= self._output.rfind(_HIDE_CURSOR)
+        assert not re.search("[\u2800-\u28ff]", "".join(self.lines)) or expect, "a spinner remains"
         assert termios.tcgetattr(self._descriptor)[3] & termios.ECHO
         assert any(not self.descendants() for _ in attempts(30, 0.1)), self.descendants()
         return self.text

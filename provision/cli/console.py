@@ -8,8 +8,8 @@ import io
 import os
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, BinaryIO
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Any, BinaryIO, TextIO
 
 import click
 
@@ -31,18 +31,33 @@ def open_output(ctx: click.Context) -> Iterator[CommandOutput]:
     from provision.report.command_output import command_output
 
     common = settings(ctx)
-    output = command_output(
-        sys.stdout,
-        errors=sys.stderr,
-        color=common.color,
-        verbosity=common.verbosity,
-        record=common.record,
-    )
-    output.with_cluster = common.with_cluster
+    with _uncaptured(sys.stdout) as stream, _uncaptured(sys.stderr) as errors:
+        output = command_output(
+            stream,
+            errors=errors,
+            color=common.color,
+            verbosity=common.verbosity,
+            record=common.record,
+        )
+        output.with_cluster = common.with_cluster
+        try:
+            yield output
+        finally:
+            output.close()
+
+
+@contextmanager
+def _uncaptured(stream: TextIO) -> Iterator[TextIO]:
+    """Yield a copy of a standard stream, because pytest redirects the original during a check."""
+    if not stream or stream not in (sys.__stdout__, sys.__stderr__):
+        yield stream
+        return
+    copy = os.fdopen(os.dup(stream.fileno()), "w", encoding=stream.encoding, errors=stream.errors)
     try:
-        yield output
+        yield copy
     finally:
-        output.close()
+        with suppress(BrokenPipeError):
+            copy.close()
 
 
 @contextmanager

@@ -189,6 +189,8 @@ class PhaseOutput:
         return self
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        if error is KeyboardInterrupt:
+            self.result = "interrupted"
         self.end(failed=error is not None)
 
     def progress(self, machine: str, line: str) -> None:
@@ -201,6 +203,7 @@ class PhaseOutput:
         if self._output.verbosity or line.startswith(tuple(_PERMANENT_PREFIXES)):
             self.write([_progress_line(machine, line)])
         else:
+            line = line.removeprefix(f"{self.title.lower()}: ")
             self._detail = clean(f"{machine}: {line}" if machine else line)
 
     def __call__(self, event: Event) -> None:

@@ -46,15 +46,7 @@ class LiveScreen:
         self._console = Console(
             file=stream, force_terminal=True, no_color=not color, highlight=False, emoji=False
         )
-        self._live = Live(
-            console=self._console,
-            get_renderable=self._table,
-            auto_refresh=False,  # Rich's thread would draw at the same time as ``write``.
-            transient=True,
-            redirect_stdout=False,
-            redirect_stderr=False,
-        )
-
+        self._live = self._new_live()
         self._lock = threading.Lock()
         self._closed = threading.Event()
         self._watcher = threading.Thread(target=self._watch, name="live", daemon=True)
@@ -77,11 +69,22 @@ class LiveScreen:
         with self._lock:
             self._live.stop()
 
+    def _new_live(self) -> Live:
+        return Live(
+            console=self._console,
+            get_renderable=self._table,
+            auto_refresh=False,  # Rich's thread would draw at the same time as ``write``.
+            transient=True,
+            redirect_stdout=False,
+            redirect_stderr=False,
+        )
+
     def _watch(self) -> None:
         """Redraw the table. It appears only after a task has run for a while."""
         while not self._closed.wait(_REFRESH_INTERVAL):
             with self._lock:
                 if not self._live.is_started and self._slow_tasks(time.time()):
+                    self._live = self._new_live()  # The old one would erase its last height again.
                     self._live.start()
                 if self._live.is_started:
                     self._live.refresh()
