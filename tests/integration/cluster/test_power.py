@@ -143,7 +143,7 @@ def test_vms_restart_one_at_a_time_and_keep_their_data(cluster, resize_as_vms, m
 
 
 def test_start_does_not_wait_for_a_node_that_is_not_installed(cluster: CommandLine) -> None:
-    cluster.run("up", "--nodes", "4", "--no-install")
+    cluster.run("up", "--nodes", "4")
     cluster.on(4, "systemctl disable --now docker docker.socket; rm $(command -v consul)")
     output = cluster.run("start", "--timeout", "60").stdout
     assert f"install Docker and Consul on {cluster.node(4)}" in output
