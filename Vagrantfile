@@ -20,6 +20,22 @@ rescue ArgumentError, SystemCallError
   next # Vagrant's launcher has not passed it on.
 end
 
+# VirtualBox's service ends when it is idle. A command that meets it while it starts or ends fails
+# before it has done anything.
+module RepeatWithoutService
+  def execute(*command, &block)
+    4.times do
+      result = super(*command, &block)
+      return result unless result.exit_code != 0 && result.stderr.b.include?("Failed to create the VirtualBox object")
+
+      sleep 1
+    end
+    super(*command, &block)
+  end
+end
+require "vagrant/util/subprocess"
+Vagrant::Util::Subprocess.singleton_class.prepend(RepeatWithoutService)
+
 # Return provision's box of Debian, or Debian's box from Vagrant's registry if only that one exists.
 def default_box
   folder = File.expand_path(File.join(ENV["VAGRANT_HOME"] || "~/.vagrant.d", "boxes"))

@@ -9,8 +9,11 @@ from collections.abc import Sequence
 
 from provision import processes
 from provision.machines.vagrant.messages import error_for
+from provision.waiting import attempts
 
 _TIMEOUT = 60
+_NO_SERVICE = "Failed to create the VirtualBox object"
+"""VBoxManage has done nothing, because it met VirtualBox's service while that started or ended."""
 _IS_MACOS = platform.system() == "Darwin"
 
 
@@ -18,6 +21,14 @@ def run(
     command: Sequence[str], timeout: float = _TIMEOUT
 ) -> subprocess.CompletedProcess[str] | None:
     """Return the result of a command, or None if it cannot be run or times out."""
+    for _ in attempts(4, 1):
+        completed = _run_once(command, timeout)
+        if completed is None or not completed.returncode or _NO_SERVICE not in completed.stderr:
+            break
+    return completed
+
+
+def _run_once(command: Sequence[str], timeout: float) -> subprocess.CompletedProcess[str] | None:
     try:
         return processes.run(
             command,

@@ -77,9 +77,10 @@ def test_a_box_for_arm_keeps_its_hardware_when_it_is_imported(virtualbox, empty_
 
 
 def test_a_box_file_is_imported_and_errors_of_virtualbox_are_explained(
-    virtualbox, empty_disk, tmp_path
+    virtualbox, empty_disk, tmp_path, monkeypatch
 ):
     """The box has the content that `provision image box` writes."""
+    monkeypatch.setenv("VBOX_NO_SERVICE", "export import")  # provision's call, and Vagrant's
     (content := tmp_path / "content").mkdir()
     box_files.virtualbox_content(content, empty_disk, tmp_path, programs.run_checked)
     with tarfile.open(tmp_path / "own.box", "w") as archive:
@@ -87,6 +88,7 @@ def test_a_box_file_is_imported_and_errors_of_virtualbox_are_explained(
     own_box = ("--image", str(tmp_path / "own.box"))
     failure = virtualbox.provision(*UP, *own_box, expect=1, VBOX_REAL="hostonlyif")
     assert "hint: run `sudo /sbin/vboxconfig`" in failure
+    assert len(list(virtualbox.folder.glob("VirtualBox/failed-*"))) == 2
     refusal = virtualbox.provision("down", "--yes", expect=None, VBOX_VERSION="9.9.0r1")
     assert "7.2 needs 2.4.9" in refusal
     assert "VAGRANT_COMMA" not in refusal

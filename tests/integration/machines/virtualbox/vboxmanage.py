@@ -16,6 +16,7 @@ Environment:
     VBOX_NODE_IMAGE: a Docker image with the command `ip`, which users other than root need.
     VBOX_REAL: commands that the real VBoxManage runs nevertheless, separated by spaces.
     VBOX_KILL_DURING: a pattern for a command during which the test kills this program.
+    VBOX_NO_SERVICE: commands that fail once, as they do while VBoxSVC starts or ends.
     VBOX_VERSION: another version to report.
 
 Vagrant starts this program hundreds of times, so it runs with ``python -S`` and can import only the
@@ -220,6 +221,10 @@ def main(arguments: list[str]) -> None:
     assert not locks, "VBoxManage has inherited a lock"
     if (pattern := os.environ.get("VBOX_KILL_DURING")) and re.match(pattern, " ".join(arguments)):
         start_and_await_kill(arguments)
+    failed = HOME / f"failed-{arguments[0]}"
+    if arguments[0] in os.environ.get("VBOX_NO_SERVICE", "").split() and not failed.exists():
+        failed.touch()
+        sys.exit("VBoxManage: error: Failed to create the VirtualBox object!")
     is_real = arguments[0] in os.environ.get("VBOX_REAL", "").split()
     match [] if is_real else arguments:
         case ["--version"]:
