@@ -182,6 +182,8 @@ def propose(
         UsageError: the request is impossible, or would do harm.
     """
     state = store.read()
+    if store.imported.exists():  # Its machines are servers here, whichever driver created them.
+        driver, driver_options = None, {}
     present = Cluster.from_state(store, state) if state else None
     request = replace(request, can_resize=bool(present and resize.resizing_driver(present)))
     declaration, request = inventory_plan.declare(store, state, request)
