@@ -22,7 +22,7 @@ from typing import Any, Callable, Deque, Dict, Iterator, Optional, Tuple, Union
 from provision.agent import catalog, facts, process, protocol, temporary_files
 from provision.agent.incoming import CHUNK, STREAMED_SIZE, IncomingContent
 from provision.agent.spec import ArgumentError
-from provision.agent.task import ModuleFailed, ModuleTask
+from provision.agent.task import ModuleFailed, ModuleTask, collect_warnings
 
 _F_SETPIPE_SZ = 1031
 """Python names this constant only since 3.10."""
@@ -327,19 +327,20 @@ def _run_module(
         env=message.get("env"),
         emit=emit,
     )
-    if protocol.OPEN_FILES in task.env:
-        with _open_files_limit(int(task.env.pop(protocol.OPEN_FILES))):
+    with collect_warnings() as warnings:
+        if protocol.OPEN_FILES in task.env:
+            with _open_files_limit(int(task.env.pop(protocol.OPEN_FILES))):
+                result = module.run(task)
+        else:
             result = module.run(task)
-    else:
-        result = module.run(task)
     if not isinstance(result, dict):
         raise TypeError("the module returned {} instead of a dict".format(type(result).__name__))
     if check and "mode" in task.args and (task.args.get("owner") or task.args.get("group")):
         from provision.agent import permissions  # already imported by such modules
 
-        warnings = permissions.missing_accounts(task.args)
-        if warnings:
-            result = dict(result, warnings=[*result.get("warnings", ()), *warnings])
+        warnings += permissions.missing_accounts(task.args)
+    if warnings:
+        result = dict(result, warnings=[*result.get("warnings", ()), *warnings])
     return {"result": result}, task.reply_blob
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import Any, Dict, List, Optional
 
-from provision.agent.task import Completed, ModuleTask
+from provision.agent.task import Completed, ModuleTask, warn
 
 _SUFFIXES = (
     ".service",
@@ -117,13 +117,16 @@ def converge(
         ModuleFailed: there is no such unit, or systemctl failed. If a unit does not start, the
             message contains its last log lines.
     """
-    disrupts = state in ("stopped", "restarted") or enabled is False or masked
-    if disrupts and any(character in name for character in "*?["):
-        raise task.fail(
-            f"'{name}' is a pattern, which could stop units that you did not mean; "
-            "loop over the units' names instead",
-            name=name,
-        )
+    if any(character in name for character in "*?["):
+        # An empty variable in "{{ app }}*" would stop every service, including sshd.
+        stops_all = state in ("stopped", "restarted") and name[0] in "*?["
+        if stops_all or enabled is False or masked:
+            raise task.fail(
+                f"'{name}' is a pattern, which could stop units that you did not mean; "
+                "loop over the units' names instead",
+                name=name,
+            )
+        warn(f"'{name}' is a pattern, which Ansible refuses; loop over the units' names instead")
     manager = Systemd(task, scope)
     unit = full_name(name)
     status = manager.show(unit)

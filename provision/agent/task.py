@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
-from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Union
+import threading
+from typing import Any, Callable, Dict, Iterator, List, Mapping, NamedTuple, Optional, Union
 
 from provision.agent import process
 from provision.agent.incoming import IncomingContent
@@ -13,6 +15,24 @@ from provision.agent.spec import TRUE_WORDS
 UNSUPPORTED = "_unsupported"
 """The key that marks the result of a module that raised `Unsupported`."""
 _UNSAFE_WRITES = "ANSIBLE_UNSAFE_WRITES"
+_running = threading.local()
+
+
+@contextlib.contextmanager
+def collect_warnings() -> Iterator[List[str]]:
+    """Yield a list that receives this thread's calls of `warn` during the block."""
+    _running.warnings = []
+    try:
+        yield _running.warnings
+    finally:
+        del _running.warnings
+
+
+def warn(message: str) -> None:
+    """Add a message to ``warnings`` in the result of the running module, once."""
+    warnings: List[str] = getattr(_running, "warnings", [])
+    if message not in warnings:
+        warnings.append(message)
 
 
 class ModuleFailed(Exception):

@@ -148,7 +148,9 @@ class Section:
         value = self._data.get(key)
         if value is None:
             return None
-        if re.fullmatch(r"\s*[-+]?[\d.]*[1-9][\d.]*\s*", str(value)):
+        # A plain number means nanoseconds. Below a millisecond, its author meant another unit.
+        is_nanoseconds = re.fullmatch(r"[1-9]\d{6,}", str(value))
+        if re.fullmatch(r"\s*[-+]?[\d.]*[1-9][\d.]*\s*", str(value)) and not is_nanoseconds:
             raise self.invalid(key, "a duration", "add a unit, such as 10s")
         return self._parse_quantity(key, nanoseconds, "a duration such as 1m30s")
 

@@ -49,7 +49,7 @@ filters = trees.options(
     mode=st.sampled_from(["0644", "600", "u=rw,go=r", "o=r", "a+X", "0", ""]),
     exact_mode=flags,
     get_checksum=flags,
-    limit=st.sampled_from([1000, 0]),
+    limit=st.sampled_from([1000, -1]),
 )
 roots = paths(("", "", "d", "d/", "./d", "d//sub", "to d", "new", "f"))
 searches = st.builds(

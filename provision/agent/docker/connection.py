@@ -10,7 +10,7 @@ from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
 from provision.agent.conversion import to_dict
 from provision.agent.engine_api import DEFAULT_HOST, Engine
 from provision.agent.spec import FALSE_WORDS, Param
-from provision.agent.task import ModuleFailed, ModuleTask
+from provision.agent.task import ModuleFailed, ModuleTask, warn
 from provision.agent.tls import Tls
 
 COLLECTION = "community.docker"
@@ -158,21 +158,27 @@ def select_keys(items: Optional[Sequence[Mapping[str, Any]]], keys: Sequence[str
     return [{key: item[key] for key in keys if key in item} for item in items or ()]
 
 
-def text_values(mapping: Optional[Mapping[str, Any]], param: str = "labels") -> Dict[str, str]:
-    """Return labels, variables or options as text.
+def unquoted_keys(mapping: Optional[Mapping[str, Any]]) -> List[str]:
+    """Return the keys of values such as ``yes`` and ``1.20``, whose spelling YAML has lost."""
+    return [
+        key
+        for key, value in (mapping or {}).items()
+        if isinstance(value, bool) or not isinstance(value, (str, int))
+    ]
 
-    Raises:
-        ModuleFailed: a value is neither text nor a whole number. YAML has lost the spelling of
-            values such as ``yes`` and ``1.20``, and a wrong guess would recreate the object.
-    """
-    for key, value in (mapping or {}).items():
-        if isinstance(value, bool) or not isinstance(value, (str, int)):
-            kinds = {bool: "a boolean", float: "a decimal number", type(None): "null"}
-            kind = kinds.get(type(value), "a list or dictionary")
-            raise ModuleFailed(
-                f"{param}: the value of '{key}' is {kind}, but Docker stores only text; "
-                "put the value in quotes, or add `| string` to its template"
-            )
+
+def warn_of_unquoted(mapping: Optional[Mapping[str, Any]], param: str) -> None:
+    """Warn of values that are not text. The warning omits them, because they may be secret."""
+    for key in unquoted_keys(mapping):
+        warn(
+            f"{param}: the value of '{key}' is converted, because Docker stores only text, and "
+            "Ansible may refuse it; put the value in quotes, or add `| string` to its template"
+        )
+
+
+def text_values(mapping: Optional[Mapping[str, Any]], param: str = "labels") -> Dict[str, str]:
+    """Return labels or options as text, in the spelling of all releases: ``true`` is True."""
+    warn_of_unquoted(mapping, param)
     return {str(key): str(value) for key, value in (mapping or {}).items()}
 
 

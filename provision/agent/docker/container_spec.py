@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Dict, List, Mapping, Optional, Tuple
 
-from provision.agent.docker.connection import text_values, with_lowercase_booleans
+from provision.agent.docker.connection import text_values, warn_of_unquoted, with_lowercase_booleans
 from provision.agent.docker.container_params import PARAMS
 from provision.agent.docker.container_settings import SETTINGS, Setting, port_range
 from provision.agent.docker.registries import full_name, is_id
@@ -33,8 +33,8 @@ def resolve_arguments(args: Mapping[str, Any]) -> Dict[str, Any]:
     if args["state"] == "absent":  # no other setting is checked; env_file may already be gone
         return dict(args, labels=text_values(args["labels"], "labels"))
     files = [args["env_file"]] if args["env_file"] else []
-    env = None if args["env"] is None else text_values(args["env"], "env")
-    return dict(args, env=with_env_files("env_file", env, files))
+    warn_of_unquoted(args["env"], "env")
+    return dict(args, env=with_env_files("env_file", args["env"], files))
 
 
 def body(args: Mapping[str, Any]) -> Dict[str, Any]:

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from provision.agent.consul.api import COLLECTION, CONNECTION, Answer, Consul, connect
 from provision.agent.conversion import to_json, to_text
 from provision.agent.spec import Param, Spec
-from provision.agent.task import ModuleTask
+from provision.agent.task import ModuleTask, warn
 
 SPEC = Spec(
     name="consul_kv",
@@ -84,19 +84,22 @@ def _check_key(task: ModuleTask, reads: bool) -> None:
     """Refuse the keys that an empty variable produces, and those that Consul would rewrite."""
     key = task.args["key"]
     is_root = not posixpath.normpath("/" + key).strip("/")
-    if task.args["state"] == "absent" and task.args["recurse"] and is_root:
+    deletes_tree = task.args["state"] == "absent" and task.args["recurse"]
+    if deletes_tree and is_root:
         raise task.fail(
             f"cannot delete '{key}' with recurse: this prefix matches every key in Consul; "
             "set key to a specific prefix, such as app/"
         )
-    segments = (key.lstrip("/") if reads else key).split("/")
-    if key.startswith("/") and not reads:
+    segments = key.lstrip("/").split("/")
+    if key.startswith("/") and not reads and (deletes_tree or is_root):
         problem = "begins with a slash"
     elif "" in segments[:-1]:
         problem = "contains two slashes in a row"
     elif "." in segments or ".." in segments:
         problem = "contains . or .. as a segment"
     else:
+        if key.startswith("/"):
+            warn(f"the leading slash of key '{key}' is ignored, and Ansible refuses it; remove it")
         return
     raise task.fail(
         f"key '{key}' {problem}, so it could match other keys than intended; "

@@ -9,6 +9,7 @@ from provision.agent.docker.connection import (
     CONNECTION,
     respell,
     text_values,
+    unquoted_keys,
     with_engine,
 )
 from provision.agent.engine_api import Engine, EngineError, segment
@@ -46,18 +47,30 @@ SPEC = Spec(
 def _run(task: ModuleTask, engine: Engine) -> Dict[str, Any]:
     if not task.args["volume_name"]:
         raise task.fail("volume_name is empty; check the variable that it comes from")
-    task.args["labels"] = text_values(task.args["labels"])
     path = f"/volumes/{segment(task.args['volume_name'])}"
     volume = engine.find(path)
     if task.args["state"] == "absent":
         if volume and not task.check:
             engine.delete(path)
         return _result(task, {"exists": (True, False)} if volume else {}, None)
-    task.args["driver_options"] = text_values(task.args["driver_options"], "driver_options")
+    for param, field in (("labels", "Labels"), ("driver_options", "Options")):
+        if volume and task.args["recreate"] == "options-changed":
+            _refuse_guess(task, param, volume.get(field) or {})
+        task.args[param] = text_values(task.args[param], param)
     return _present(task, engine, path, volume)
 
 
 run = with_engine(_run)
+
+
+def _refuse_guess(task: ModuleTask, param: str, stored: Dict[str, str]) -> None:
+    """Refuse to delete a volume for a value that may differ only because YAML has converted it."""
+    for key in unquoted_keys(task.args[param]):
+        if stored.get(str(key)) != str(task.args[param][key]):
+            raise task.fail(
+                f"{param}: the volume would be recreated for the value of '{key}', but Docker "
+                "stores only text; put the value in quotes, or add `| string` to its template"
+            )
 
 
 def _present(

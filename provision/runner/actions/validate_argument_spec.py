@@ -7,6 +7,7 @@ https://docs.ansible.com/ansible/latest/playbook_guide/playbooks_reuse_roles.htm
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -19,6 +20,8 @@ from provision.runner.outcome import Result
 Options = Mapping[str, Mapping[str, Any]]
 
 _TEXT = frozenset({"str", "path", "raw"})
+_ONLY_EMPTY_ENTRY = re.compile(r"must contain only .*; got ''( found in |$)")
+"""The error for a list with one empty string, which releases up to 0.3 accepted."""
 
 
 def run(context: TaskContext) -> Result:
@@ -32,7 +35,9 @@ def run(context: TaskContext) -> Result:
     values.update(args["provided_arguments"] or {})
     context.censor.add_secrets(secrets(options, values))
     errors = find_errors(options, values)
-    if errors:
+    if errors and all(map(_ONLY_EMPTY_ENTRY.search, errors)):
+        result["warnings"] = [f"Ansible refuses this: {error}" for error in errors]
+    elif errors:
         result.update(
             failed=True,
             msg="Validation of arguments failed:\n" + "\n".join(errors),

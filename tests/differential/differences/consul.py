@@ -32,7 +32,8 @@ def _writes_key(example):
     "`consul_kv`",
     "A key with `//`, or with `.` or `..` as a segment, is refused, and so is the recursive "
     "deletion of every key. Ansible acts on the shortened key, so an empty variable deletes more "
-    "than intended. Both refuse a leading slash, but provision accepts it for reading.",
+    "than intended. Ansible refuses a leading slash; provision ignores it with a warning, except "
+    "in a recursive deletion.",
     _key({"key": "db//", "state": "absent", "recurse": True}),
 )
 def _odd_keys(example, ours, theirs):
@@ -47,6 +48,10 @@ def _odd_keys(example, ours, theirs):
             data = next((entry for entry in entries if entry[0] == key[1:]), None)
         is_read = converges(ours) and ours.first.returned == {"data": data}
         return ours if is_read and ours.first.state == ours.before else theirs
+    if key.startswith("/") and "leading slash" in str(ours.check.result.get("warnings")):
+        before, after = ours.before, ours.second.state
+        changed = {name for name in {*before, *after} if before.get(name) != after.get(name)}
+        return ours if refused(theirs) and changed <= {key[1:]} else theirs
     is_odd = re.search(r"//|(^|/)\.\.?(/|$)", key) or (not key and args.get("state") == "absent")
     return ours if is_odd and refused(ours) else theirs
 

@@ -123,6 +123,11 @@ def _has_reason_to_fail(example: Example, ours: Run) -> bool:
     return False
 
 
+def _ignores_the_place(example: Example, ours: Run, theirs: Run) -> bool:
+    is_warned = "do not place jobs" in str(ours.first.result.get("warnings"))
+    return is_warned and theirs.first.failed and converges(ours)
+
+
 def _job_example(text: str, job: str = "true", **args: Any) -> Example:
     args |= {"name": "backup", "job": job, "user": USER, "cron_file": "pdjobs"}
     return Example("cron", args, with_jobs(text))
@@ -136,6 +141,13 @@ DIFFERENCES = differences(
         "in every run.",
         _job_example("", "true\nfalse"),
         _refuses_newline,
+    ),
+    Rule(
+        "`cron`",
+        "`insertafter` and `insertbefore` without `env` are ignored, with a warning. Ansible "
+        "refuses them.",
+        _job_example("", insertafter="MAILTO"),
+        _ignores_the_place,
     ),
     Rule(
         "`cron`",

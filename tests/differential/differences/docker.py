@@ -63,17 +63,20 @@ def _fails_earlier(example, ours, theirs):
     )
 
 
-def _ambiguous_value(example, ours, theirs):
-    labels = example.args.get("labels")
-    if example.module == "docker_container" and example.args["state"] == "absent":
-        values = labels.values() if isinstance(labels, dict) else ()
-        if any(isinstance(value, bool | float) for value in values):
-            return _refuses(ours, "quotes")
-    return (
-        isinstance(labels, dict)
-        and any(value is None or isinstance(value, list) for value in labels.values())
-        and _refuses(ours, "stores only text")
-    )
+def _unquoted_value(example, ours, theirs):
+    values = [
+        value
+        for param in ("labels", "env", "driver_options")
+        if isinstance(example.args.get(param), dict)
+        for value in example.args[param].values()
+    ]
+    if all(type(value) in (str, int) for value in values):
+        return False
+    if _refuses(ours, "the volume would be recreated"):
+        return example.args.get("recreate") == "options-changed"
+    is_warned = "stores only text" in str(ours.first.result.get("warnings"))
+    is_accepted = not ours.first.failed and (is_warned or example.args.get("state") == "absent")
+    return is_accepted and _refuses(theirs)
 
 
 def _whole_number(example, ours, theirs):
@@ -194,16 +197,15 @@ DIFFERENCES = (
     ),
     Difference(
         "`docker_container`, `docker_volume`, `docker_network`",
-        "A label whose value is null, a list or a dictionary is refused. Ansible stores Python's "
-        "spelling, such as `None`, and may recreate the object for it. It checks no label "
-        "when it removes a container.",
-        Example("docker_volume", {"name": "df-data", "labels": {"app": None}}),
-        _ambiguous_value,
+        "Booleans and decimal numbers in labels, `env` and `driver_options` become text, with a "
+        "warning: `true` is `True`, but `true` in `env`. Ansible refuses them. A volume is never "
+        "recreated because of a value that is not text or a whole number.",
+        Example("docker_volume", {"name": "df-data", "labels": {"app": True}}),
+        _unquoted_value,
     ),
     Difference(
         "`docker_container`",
-        "Whole numbers in `env` become text. Ansible refuses them. Both tools "
-        "refuse booleans and decimal numbers there, whose spelling YAML has lost.",
+        "Whole numbers in `env` become text. Ansible refuses them.",
         existing_container({}, {"env": {"A": 1}}),
         _whole_number,
     ),

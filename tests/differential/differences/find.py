@@ -132,6 +132,12 @@ def _describes_more(example, ours, theirs):
     return found == {**numbers, **theirs.first.returned}
 
 
+def _has_no_limit(example, ours, theirs):
+    if example.args.get("limit") != 0 or ours.first.failed:
+        return False
+    return theirs.first.failed and ours.first.result["msg"] == "All paths examined"
+
+
 _FILES = {"d": folder(), "d/f": file(b"old"), "f": file(b"new")}
 
 DIFFERENCES = (
@@ -155,6 +161,12 @@ DIFFERENCES = (
         "repeated `/` in it.",
         Example("find", {"paths": "@/./d", "recurse": True, "depth": 1}, {"d/e/f": file()}),
         _counts_depth_from_the_path,
+    ),
+    Difference(
+        "`find`",
+        "`limit: 0` finds all files, with a warning. Ansible refuses it.",
+        Example("find", {"paths": "@/", "limit": 0}, _FILES),
+        _has_no_limit,
     ),
     Difference(
         "`stat`",

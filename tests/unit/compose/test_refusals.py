@@ -150,3 +150,8 @@ def test_any_service_is_accepted_or_refused(body):
 @given(st.text())
 def test_any_text_is_accepted_or_refused(text):
     _load_without_traceback(text)
+
+
+def test_a_duration_in_nanoseconds_works_as_in_earlier_releases():
+    (spec,) = load(WEB + "    stop_grace_period: 5000000000").services
+    assert spec["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"] == 5 * 10**9

@@ -247,6 +247,7 @@ DATABASES = {"db/a": ("1", 7, None), "dbx/a": ("1", 0, None)}
 
 @generated(30)
 @given(key_examples())
+@example(Example("consul_kv", {"key": "/db", "value": "x"}, DATABASES))
 @example(Example("consul_kv", {"key": "/db", "state": "absent", "recurse": True}, DATABASES))
 @example(Example("consul_kv", {"key": "db/a", "value": "2", "recurse": True}, DATABASES))
 @example(Example("consul_kv", {"key": "db/a", "value": "2", "retrieve": False}, DATABASES))

@@ -56,8 +56,6 @@ def test_a_refused_container_leaves_the_old_one_running(module, shell):
     for args, reason in (
         ({"state": "present", "image": None}, "needs image"),
         ({"image": "provision-none"}, "no image"),
-        ({"env": {"A": True}}, "quotes"),
-        ({"labels": {"version": 1.2}, "state": "absent"}, "quotes"),
         ({"ports": ["90-80"]}, "ascending"),
         ({"command": "echo 'a"}, "quotes"),
         ({"networks": [{"name": "kept-none"}]}, "kept-none"),
@@ -69,6 +67,17 @@ def test_a_refused_container_leaves_the_old_one_running(module, shell):
         assert reason in result["msg"], args
     assert containers(shell) == before
     assert shell("docker inspect -f '{{.State.StartedAt}}' kept-app") == started
+
+
+def test_unquoted_values_keep_the_container_and_volume_of_an_earlier_release(module, shell):
+    shell(RUN.format("-e DEBUG=true -e RATIO=1.5 -e EMPTY= -l backup=True"))
+    env = {"DEBUG": True, "RATIO": 1.5, "EMPTY": None}
+    result = module("docker_container", env=env, labels={"backup": True}, **APP)
+    assert (result["changed"], len(result["warnings"])) == (False, 4)
+    shell("docker volume create --label backup=True kept-db")
+    volume = {"name": "kept-db", "recreate": "options-changed", "labels": {"backup": True}}
+    result = module("docker_volume", **volume)
+    assert (result["changed"], len(result["warnings"])) == (False, 1)
 
 
 def test_a_container_that_cannot_start_gives_way_to_the_old_one(module, shell):

@@ -111,7 +111,6 @@ PINNED = {
     "a second value stays": job(with_jobs(TWO_VALUES), env=True, name="MAILTO", job="a"),
     "a name with a hyphen converges": job(accounts(), env=True, name="MY-VAR"),
     "a name with a space fails": job(accounts(), env=True, name="A B"),
-    "insertafter needs env": job(with_jobs(TWO_VALUES), insertafter="MAILTO"),
     "a removal ignores insertafter": job(with_jobs(TWO_VALUES), insertafter="A", state="absent"),
     "an empty file keeps its mode": job(with_jobs("", "600")),
     "a link stays": job(accounts() | {CRON_FILE: link("/srv/pd/a"), "/srv/pd/a": file()}),

@@ -65,15 +65,18 @@ def test_apt_repository_adds_to_a_file_in_another_folder(call: Any, folder: str)
     assert shell(call, f"cat -v {folder}/own.list") == "# cafM-i\ndeb file:/none a b"
 
 
-def test_units_are_not_stopped_by_a_pattern(call: Any) -> None:
+def test_units_are_stopped_by_a_pattern_only_if_it_has_a_prefix(call: Any) -> None:
     shell(call, "systemd-run --quiet --unit provtest-sleeper sleep 600")
     try:
         for module in ("systemd", "service"):
             for args in ({"state": "stopped"}, {"state": "restarted"}, {"enabled": False}):
-                assert "is a pattern" in call(module, name="provtest-sl*", **args)["msg"]
+                assert "is a pattern" in call(module, name="*test-sleeper", **args)["msg"]
         assert shell(call, "systemctl is-active provtest-sleeper") == "active"
+        result = call("systemd", name="provtest-sl*", state="stopped")
+        assert "is a pattern" in result["warnings"][0]
+        assert shell(call, "systemctl is-active provtest-sleeper || true") == "inactive"
     finally:
-        shell(call, "systemctl stop provtest-sleeper")
+        shell(call, "systemctl stop provtest-sleeper || true")
 
 
 def test_cron_keeps_the_variables_of_the_systems_table(call: Any) -> None:

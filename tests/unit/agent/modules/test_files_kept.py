@@ -6,6 +6,7 @@ import os
 
 import pytest
 
+from provision.agent.task import collect_warnings
 from tests.differential.folder import OWNERS, Folder, file, folder, link
 
 STATE = {
@@ -107,5 +108,9 @@ def test_find_selects_no_more_than_the_task_says(call, world, args):
     assert call("find", paths=os.fspath(world.root), **args)["matched"] == 0
 
 
-def test_a_limit_of_zero_is_not_unlimited(call, world):
-    assert "use 1 or more" in call("find", paths=os.fspath(world.root), limit=0)["msg"]
+def test_a_limit_of_zero_finds_all_files_with_a_warning(call, world):
+    world.reset({"a": file(), "b": file()})
+    with collect_warnings() as warnings:
+        assert call("find", paths=os.fspath(world.root), limit=0)["matched"] == 2
+    assert "omit limit" in warnings[0]
+    assert "use 1 or more" in call("find", paths=os.fspath(world.root), limit=-1)["msg"]

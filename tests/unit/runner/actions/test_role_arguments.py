@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from provision.runner.actions import validate_argument_spec
 from provision.runner.actions.validate_argument_spec import find_errors, secrets
 from tests.unit.runner.harness import Project
 
@@ -102,3 +104,14 @@ def test_the_argument_specification_of_a_role_is_checked(project: Project) -> No
     failed_run = project.play(text.format("size: big"))
     assert failed_run.exit_code == 2 and "size" in failed_run.results("a")[0]["msg"]
     assert project.play(text.format("other: 1")).exit_code == 2
+
+
+@pytest.mark.parametrize(("value", "is_accepted"), [(["x", ""], True), (["", "y"], False)])
+def test_an_empty_string_in_a_list_with_choices_only_warns(value, is_accepted) -> None:
+    args = {
+        "argument_spec": {"a": {"type": "list", "choices": ["x"]}},
+        "provided_arguments": {"a": value},
+        "validate_args_context": None,
+    }
+    result = validate_argument_spec.run(Mock(args=args, scope={}))
+    assert ("warnings" in result, "failed" in result) == (is_accepted, not is_accepted)
