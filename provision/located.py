@@ -378,7 +378,7 @@ def _parse(make_loader: Any, text: str, file: str, read: Callable[[Any], Any]) -
     raise DataError(
         "this machine ran out of memory while it read this file",
         at=Location(file),
-        hint="split the file, or give provision more memory: YAML needs up to 70 times its size",
+        hint="split the file, or give provision more memory: YAML needs up to 400 times its size",
     )
 
 

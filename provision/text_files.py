@@ -8,7 +8,7 @@ from pathlib import Path
 from provision.errors import DataError, Location
 
 MAX_BYTES = 50 * 2**20
-"""The size limit of playbooks, inventories and other files that are parsed. YAML needs up to 70
+"""The size limit of playbooks, inventories and other files that are parsed. YAML needs up to 400
 times its size in memory."""
 
 # The mark of UTF-32 LE begins with that of UTF-16 LE.

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+import tracemalloc
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -114,3 +117,16 @@ def test_dumped_data_is_never_a_template() -> None:
     parsed_data = parse_yaml(text, "x.yml", trusted=True)
     assert parsed_data == data
     assert not is_template(parsed_data)
+
+
+@pytest.mark.parametrize("item", ["{id: 1234, n: u1234, g: [a, b]}, ", "{a: b}, ", "a,"])
+def test_yaml_needs_no_more_memory_than_the_documentation_says(item):
+    page = (Path(__file__).parents[2] / "docs/support.md").read_text()
+    text = f"[{item * 2000}]"
+    tracemalloc.start()
+    try:
+        parse_yaml(text, "dense.yml")
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < int(re.search(r"YAML needs .* up to (\d+) times", page)[1]) * len(text)
