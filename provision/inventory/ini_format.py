@@ -153,7 +153,7 @@ def parse_literal(text: str, at: Location | None) -> Any:
     """
     try:
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore", SyntaxWarning)
+            warnings.simplefilter("ignore")  # unknown escapes
             value = ast.literal_eval(text)
     except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
         return LocatedStr(text, at)

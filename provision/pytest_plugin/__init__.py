@@ -45,6 +45,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # `provision verify` has its own cluster, whatever PYTEST_ADDOPTS says.
     is_verify = config.pluginmanager.has_plugin("provision.verify.plugin")
     if (name is not None or is_throwaway) and not is_verify:
-        from provision.pytest_plugin.session import ClusterSession
+        from provision.pytest_plugin import session
 
-        config.pluginmanager.register(ClusterSession(), "provision-session")
+        config.pluginmanager.register(session)
+        config.pluginmanager.register(session.ClusterSession(), "provision-session")

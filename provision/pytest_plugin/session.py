@@ -21,6 +21,13 @@ from provision.verify.deprecated import Plan
 from provision.verify.run import SETTLE_TIMEOUT
 
 _WORKER_KEY = "provision_cluster"
+_CLUSTER = pytest.StashKey[Cluster]()
+
+
+@pytest.fixture(scope="session")
+def provision_cluster(pytestconfig: pytest.Config) -> Cluster:
+    """Return the cluster of provision.api, which runs playbooks and connects Fabric."""
+    return pytestconfig.stash[_CLUSTER]
 
 
 class ClusterSession:
@@ -28,16 +35,11 @@ class ClusterSession:
 
     _cluster: Cluster
 
-    @pytest.fixture(scope="session")
-    def provision_cluster(self) -> Cluster:
-        """Return the cluster of provision.api, which runs playbooks and connects Fabric."""
-        return self._cluster
-
     def pytest_sessionstart(self, session: pytest.Session) -> None:
         config, stack = session.config, ExitStack()
         config.add_cleanup(stack.close)
         try:
-            self._cluster = _select_cluster(config, stack)
+            self._cluster = config.stash[_CLUSTER] = _select_cluster(config, stack)
             plugin = _verify_plugin(self._cluster, stack)
         except ProvisionError as error:
             raise pytest.UsageError(error.render()) from None

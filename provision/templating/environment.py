@@ -24,6 +24,7 @@ from jinja2.runtime import Context
 from jinja2.sandbox import SandboxedEnvironment
 from jinja2.utils import missing
 
+from provision.templating.escapes import QuietEnvironment
 from provision.templating.filters import FILTERS
 from provision.templating.filters.basics import undef
 from provision.templating.filters.numbers import now
@@ -146,7 +147,7 @@ class ScopeTemplate(Template):
         return self.environment.concat(parts)
 
 
-class _ScopeEnvironment(SandboxedEnvironment):
+class _ScopeEnvironment(SandboxedEnvironment, QuietEnvironment):
     context_class = ScopeContext
     template_class = ScopeTemplate
 

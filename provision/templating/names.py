@@ -11,6 +11,7 @@ from jinja2 import Environment, nodes
 from jinja2.exceptions import TemplateSyntaxError
 
 from provision.located import VaultText
+from provision.templating.escapes import QuietEnvironment
 from provision.templating.once import once
 from provision.templating.values import has_markers, is_template
 
@@ -120,4 +121,4 @@ def _filter_name(node: nodes.Filter) -> str:
 @once(1)
 def _parser() -> Environment:
     """Return an environment that only parses, and therefore needs no filters."""
-    return Environment()  # nosec B701 # renders nothing
+    return QuietEnvironment()

@@ -16,6 +16,7 @@ from provision.errors import TemplateError
 from provision.inventory import Vault
 from provision.located import LocatedStr, VaultText, is_trusted, parse_yaml, trust
 from provision.templating import OMIT, Templar, UndefinedVariable, is_template, unsafe
+from provision.templating.environment import TextEnvironment
 from provision.templating.filters.serial import SERIAL
 from tests.examples import examples
 
@@ -303,3 +304,8 @@ def test_parsed_data_from_a_node_is_not_a_template(name: str) -> None:
             templar = Templar()
             template = trust(f"{{{{ {value} | {name} }}}}")
             assert trusted_texts(templar.render(template, templar.scope(raw))) == []
+
+
+@pytest.mark.filterwarnings("error")
+def test_an_unknown_escape_does_not_depend_on_the_warning_filters() -> None:
+    assert TextEnvironment().parse(r"{{ '\d\\d\t\.' }}").body[0].nodes[0].value == "\\d\\d\t\\."
