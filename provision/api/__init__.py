@@ -2,7 +2,8 @@
 
 ``lifecycle`` opens and creates clusters, and ``cluster`` has what a program can do with one.
 ``commands`` runs playbooks and checks in a child process, and ``connections`` connects Fabric to
-nodes. Only the names in ``__all__`` are supported; docs/reference/python.md describes them.
+nodes; ``arguments`` checks what callers pass. Only the names in ``__all__`` are supported;
+docs/reference/python.md describes them.
 """
 
 from provision.api.cluster import Cluster, PlayResult

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from provision.api import arguments
 from provision.api.commands import run_command
 from provision.cli.context import Settings
 from provision.cluster.bootstrap import bootstrap
@@ -103,7 +104,9 @@ class Cluster:
                 *(() if limit is None else ("--limit", _pattern(limit))),
                 *(("--check",) if check else ()),
             ]
-            output = run_command(store, "play", *options, "--", os.fspath(playbook))
+            output = run_command(
+                store, "play", *options, "--", arguments.path("playbook", playbook)
+            )
             events = map(json.loads, events_file.read_bytes().splitlines())
             recap = [event["recap"] for event in events if "recap" in event][-1]
         changed = {host: tally["changed"] for host, tally in recap.items() if tally["changed"]}
@@ -119,10 +122,9 @@ class Cluster:
         Raises:
             CommandFailed: a check failed, or none was selected.
         """
-        options = ("-k", keyword) if keyword else ()
-        run_command(
-            self._open().store, "verify", *options, "--", *(os.fspath(path) for path in paths)
-        )
+        options = ("-k", arguments.text("keyword", keyword)) if keyword else ()
+        files = [arguments.path("a path", path) for path in paths]
+        run_command(self._open().store, "verify", *options, "--", *files)
 
     def connection(self, node: str | int) -> Connection:
         """Return Fabric's connection to a node, given its name or number.
@@ -193,7 +195,8 @@ def as_json(variables: Mapping[str, Any] | None) -> str:
 
 
 def _pattern(limit: str) -> str:
-    if not limit.strip():  # A list of hosts that turned out empty must not select all of them.
+    # A list of hosts that turned out empty must not select all of them.
+    if not arguments.text("limit", limit).strip():
         raise UsageError("the limit is empty", hint="name some hosts, or use None for all")
     return limit
 

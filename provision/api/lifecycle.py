@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from provision.api import arguments
 from provision.api.cluster import Cluster, as_json
 from provision.cluster.cluster import Cluster as StoredCluster
 from provision.cluster.project_file import ProjectFile, read_project_file
@@ -29,6 +30,7 @@ def open_cluster(name: str) -> Cluster:
     Raises:
         UsageError: the cluster does not exist.
     """
+    name = arguments.text("name", name)
     return Cluster(StoredCluster.open(workspace(name), name).store)
 
 
@@ -37,9 +39,9 @@ def create_cluster(
     *,
     nodes: int = 3,
     managers: int | None = None,
-    cpus: float | None = None,
-    memory: int | None = None,
-    release: str | None = None,
+    cpus: float | str | None = None,
+    memory: int | str | None = None,
+    release: str | int | None = None,
     consul: bool = True,
     driver: str | None = None,
     variables: Mapping[str, Any] | None = None,
@@ -50,7 +52,7 @@ def create_cluster(
 
     Parameters:
         managers, cpus, release, driver: as the options of `up`. None selects their default.
-        memory: MiB per node.
+        memory: per node, in MiB or as text such as "2G".
         consul: whether the cluster has Consul.
         variables: variables of the shipped roles. The cluster keeps them for later commands.
 
@@ -58,11 +60,11 @@ def create_cluster(
         UsageError: a cluster has this name already, or the request is impossible.
         MachineError: a machine could not be created, or a playbook failed on it.
     """
-    request = ClusterRequest(
-        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, has_consul=consul
+    given = arguments.request_values(
+        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, consul=consul
     )
     project = _project(variables)
-    return _create(_reserve(name), request, driver, project)
+    return _create(_reserve(arguments.text("name", name)), ClusterRequest(**given), driver, project)
 
 
 @contextmanager
@@ -70,9 +72,9 @@ def throwaway_cluster(
     *,
     nodes: int | None = None,
     managers: int | None = None,
-    cpus: float | None = None,
-    memory: int | None = None,
-    release: str | None = None,
+    cpus: float | str | None = None,
+    memory: int | str | None = None,
+    release: str | int | None = None,
     consul: bool | None = None,
     driver: str | None = None,
     variables: Mapping[str, Any] | None = None,
@@ -80,17 +82,19 @@ def throwaway_cluster(
 ) -> Iterator[Cluster]:
     """Create a cluster with a random name, and remove it at the end of the ``with`` block.
 
-    It is also removed after an error, Ctrl-C or SIGTERM, even during its creation. The other
-    parameters, their defaults, and the errors are those of ``create_cluster``.
+    It is also removed after an error, Ctrl-C or SIGTERM, even during its creation. Python gives
+    signals only to the main thread; if one ends the program, the next throwaway removes the
+    cluster. The other parameters, their defaults, and the errors are those of ``create_cluster``.
 
     Parameters:
         project: a folder whose provision.yaml replaces the defaults, as in `provision test`.
     """
-    options = {"nodes": nodes, "managers": managers, "cpus": cpus, "memory": memory}
-    given = {**options, "release": release, "has_consul": consul}
+    given = arguments.request_values(
+        nodes=nodes, managers=managers, cpus=cpus, memory=memory, release=release, consul=consul
+    )
     file = ProjectFile()
     if project is not None:
-        if not Path(project).is_dir():
+        if not Path(arguments.path("project", project)).is_dir():
             raise UsageError(
                 f"the project {os.fspath(project)} is not a folder",
                 hint="name the folder that contains provision.yaml",
@@ -98,7 +102,7 @@ def throwaway_cluster(
         file = replace(read_project_file(Path(project)), folder=Path(project).resolve())
     file, _ = declare(file, given)
     file = replace(file, variables={**file.variables, **_project(variables).variables})
-    values: dict[str, Any] = {**file.shape, **{k: v for k, v in given.items() if v is not None}}
+    values: dict[str, Any] = {**file.shape, **given}
     with throwaway(workspace()) as cluster:
         yield _create(cluster.store, ClusterRequest(**values), driver or file.driver, file)
 
@@ -143,6 +147,7 @@ def _create(
 ) -> Cluster:
     try:
         options = project.driver_options
+        driver = arguments.text("driver", driver) if driver else None
         up(store.root, store.name, request, driver=driver, driver_options=options, project=project)
     except BaseException:
         with suppress(UsageError), store.lock():
