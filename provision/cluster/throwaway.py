@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import secrets
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import FrameType
@@ -17,7 +19,9 @@ from provision.cluster.down import down
 from provision.cluster.project_file import FILE, ProjectFile
 from provision.cluster.request import DEFAULT_NODES
 from provision.errors import MachineError, ProvisionError
+from provision.machines.filelock import file_lock
 from provision.machines.store import ClusterStore
+from provision.terminal import clean
 
 ADDRESS_VARIABLES = ("ansible_host", "ansible_ssh_host", "ansible_connection")
 """The variables that can send a node's tasks to another machine."""
@@ -26,6 +30,8 @@ _OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARI
 _JOIN_KEYS = ("retry_join", "retry_join_wan", "start_join", "start_join_wan", "primary_gateways")
 _ENGINE_OPTIONS = ("engine", "engine-certificates")
 _TERMINATION = (signal.SIGTERM, signal.SIGHUP)
+_LEASES = "throwaways"
+"""The workspace's folder with a file per throwaway cluster, which its process keeps locked."""
 
 _Handler = Callable[[int, FrameType | None], Any] | signal.Handlers
 
@@ -43,7 +49,8 @@ def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Itera
     """Choose a random name, and remove the cluster that the block creates with that name.
 
     In the block, SIGTERM and SIGHUP raise KeyboardInterrupt, unless the program handles or ignores
-    them. No signal but SIGKILL interrupts the removal.
+    them. No signal but SIGKILL interrupts the removal. The clusters of processes that were killed
+    are removed first.
 
     Parameters:
         removing: called with the cluster's name before the removal.
@@ -51,11 +58,12 @@ def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Itera
     Raises:
         MachineError: the cluster could not be removed.
     """
+    _remove_abandoned(workspace)
     while (store := ClusterStore(workspace, f"test-{secrets.token_hex(5)}")).directory.exists():
         pass
     cluster = Throwaway(store)
     fatal = [number for number in _TERMINATION if signal.getsignal(number) == signal.SIG_DFL]
-    with _handling(signal.default_int_handler, *fatal):
+    with _handling(signal.default_int_handler, *fatal), _lease(store):
         try:
             yield cluster
         finally:
@@ -63,7 +71,47 @@ def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Itera
             with _handling(signal.SIG_IGN, signal.SIGINT, *_TERMINATION):
                 if not cluster.is_kept and store.directory.exists():
                     removing(store.name)
+                    wait_for_interrupted_machines()
                     _remove(store)
+                end_lease(store)
+
+
+def end_lease(store: ClusterStore) -> None:
+    """Keep later throwaways from removing a cluster."""
+    (store.root / _LEASES / store.name).unlink(missing_ok=True)
+
+
+@contextmanager
+def _lease(store: ClusterStore) -> Iterator[None]:
+    with ExitStack() as stack:
+        try:
+            for folder in (store.root, store.root / _LEASES):
+                folder.mkdir(parents=True, exist_ok=True, mode=0o755)
+            stack.enter_context(file_lock(folder / store.name, lambda holder: None))
+        except OSError as error:
+            raise ProvisionError(
+                f"cannot store a cluster in {store.root}: {error.strerror}",
+                hint="set PROVISION_DIR to a folder that you can write to",
+            ) from None
+        yield
+
+
+def _remove_abandoned(workspace: Path) -> None:
+    def skip(holder: str) -> None:
+        raise BlockingIOError
+
+    for lease in sorted((workspace / _LEASES).glob("test-" + "[0-9a-f]" * 10)):
+        store = ClusterStore(workspace, lease.name)
+        with suppress(OSError), lease.open() as seen, file_lock(lease, skip) as locked:
+            # file_lock creates the file anew if its owner has just ended the lease.
+            is_abandoned = os.path.sameopenfile(seen.fileno(), locked)
+            try:
+                if is_abandoned and store.directory.exists():
+                    sys.stderr.write(f"note: removing cluster {store.name} of a killed test\n")
+                    _remove(store)
+                end_lease(store)
+            except MachineError as error:
+                sys.stderr.write(clean(f"warning: {error.message}; {error.hint}") + "\n")
 
 
 @contextmanager
@@ -77,7 +125,6 @@ def _handling(handler: _Handler, *numbers: int) -> Iterator[None]:
 
 
 def _remove(store: ClusterStore) -> None:
-    wait_for_interrupted_machines()
     try:
         down(store.root, store.name, progress=lambda machine, line: None)
     except ProvisionError as error:

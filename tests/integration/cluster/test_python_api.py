@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import os
 import signal
 import subprocess
@@ -15,6 +16,7 @@ import fabric
 import pytest
 
 from provision import api
+from provision.cluster.throwaway import throwaway
 from provision.errors import Unreachable, UsageError
 from provision.machines import ssh_files
 from provision.machines.docker.driver import DockerDriver
@@ -23,7 +25,7 @@ from tests.software import SOFTWARE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario]
 
-PYTEST = [sys.executable, "-m", "pytest", "-v"]
+PYTEST = [sys.executable, "-m", "pytest", "-v", "-W", "error"]
 
 PLAYBOOK = """
 - hosts: all
@@ -103,7 +105,6 @@ def test_play_reports_changes_and_failures(created: api.Cluster) -> None:
         created.play("site.yml", limit="")
 
 
-@pytest.mark.long
 def test_a_file_passes_under_verify_and_under_pytest(created: api.Cluster) -> None:
     Path("test_own.py").write_text(TESTS)
     with pytest.raises(api.CommandFailed, match="checks failed"):
@@ -120,6 +121,7 @@ def test_a_file_passes_under_verify_and_under_pytest(created: api.Cluster) -> No
     assert process.returncode == 0, process.stdout + process.stderr
     assert f"test_root[{created.nodes[0]}] PASSED" in process.stdout
     assert "3 passed" in process.stdout
+    assert "Warning" not in process.stdout + process.stderr
     assert containers(created.name)
 
 
@@ -194,6 +196,32 @@ def test_ctrl_c_during_the_creation_leaves_no_machine(tmp_path: Path, monkeypatc
     assert ClusterStore.names(tmp_path) == []
 
 
+KILLED_THREADS = f"""
+import os, threading
+from provision import api
+
+both = threading.Barrier(2, lambda: os.kill(os.getpid(), 9), timeout=240)
+
+def work():
+    with api.throwaway_cluster(nodes="1", memory="1G", driver="docker", variables={SOFTWARE}):
+        both.wait()
+
+threads = [threading.Thread(target=work) for _ in range(2)]
+[thread.start() for thread in threads]
+[thread.join() for thread in threads]
+"""
+
+
+def test_the_next_throwaway_removes_the_clusters_of_killed_threads(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path))
+    command = [sys.executable, "-W", "error", "-c", KILLED_THREADS]
+    process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    names = [name for name in ClusterStore.names(tmp_path) if containers(name)]
+    with throwaway(tmp_path):
+        assert not any(map(containers, names))
+    assert (process.returncode, process.stderr, len(names)) == (-signal.SIGKILL, "", 2)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("ending", "options", "exit_code"),
@@ -203,6 +231,7 @@ def test_ctrl_c_during_the_creation_leaves_no_machine(tmp_path: Path, monkeypatc
 def test_the_throwaway_cluster_is_always_removed(
     tmp_path: Path, ending: str, options: list[str], exit_code: int
 ) -> None:
+    (tmp_path / "provision.yaml").write_text(json.dumps({"variables": SOFTWARE}))
     (tmp_path / "test_own.py").write_text(
         "import os, pathlib\n"
         "def test_swarm(host, provision_cluster):\n"
@@ -218,6 +247,7 @@ def test_the_throwaway_cluster_is_always_removed(
         text=True,
     )
     assert process.returncode == exit_code, process.stdout + process.stderr
+    assert "Warning" not in process.stdout + process.stderr
     name = (tmp_path / "name").read_text()
     assert f"provision: cluster {name}" in process.stdout
     assert containers(name) == []
