@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -121,28 +121,28 @@ def command(
     creating["extra_vars"] = (*creating["extra_vars"], *extra_vars)
     playbooks = playing.get("playbooks", ())
     subject = playbooks[0] if playbooks else None
-    test_paths = inputs.find_tests(subject, tests) if tests or not no_tests else []
+    notes = [] if playbooks else ["no playbook or role is named, so none runs"]
+    test_paths = inputs.find_tests(subject, tests, notes.append) if tests or not no_tests else []
     if creating["no_install"] and not (playbooks or test_paths):
         raise UsageError(
             "there is nothing to test on plain nodes",
             hint="name a playbook or a role, as in `provision test site.yml --plain`",
         )
 
-    notes = [] if playbooks else ["no playbook or role is named, so none runs"]
     if not (test_paths or no_tests):
-        notes.append("there are no tests in tests/; add a file such as tests/test_web.py")
+        notes.append("tests/ has no tests for nodes; add a file such as tests/test_web.py")
     selection: AbstractContextManager[Settings]
     if on is None:
         inputs.refuse_other_machines(given, playing, creating)
         selection = _throwaway_cluster(given, creating, notes, keep_on_failure=keep_on_failure)
     else:
-        selection = nullcontext(replace(given, named=on))
+        selection = _kept_cluster(replace(given, named=on))
 
-    with selection as common:
+    with selection as common, stages.own_folder(reports, common.cluster) as folder:
         given.named = common.named  # The commands in hints must not lead to another cluster.
         trial = stages.Trial(
             common=common,
-            runner=runners.named(runner, common, reports / stages.CODE_QUALITY),
+            runner=runners.named(runner, common, folder / stages.CODE_QUALITY),
             title=" ".join(map(str, playbooks)),
             arguments=arguments,
             has_inventory=bool(playing.get("sources")),
@@ -151,13 +151,23 @@ def command(
             tests=test_paths,
             runs_twice=not (no_idempotence or playing.get("check")),
             needs_nodes=on is None,
-            reports=reports,
+            reports=folder,
         )
         for note in notes:
             click.echo(clean(f"note: {note}"), err=True)
         stages.run(trial)
-    passed = f"{trial.title or 'the test'} passed; the reports are in {reports}"
+    passed = f"{trial.title or 'the test'} passed; the reports are in {folder}"
     click.secho(clean(passed), fg="green", bold=True)
+
+
+@contextmanager
+def _kept_cluster(common: Settings) -> Iterator[Settings]:
+    """Select a cluster that stays, even if it was the throwaway cluster of a killed test."""
+    from provision.cluster.throwaway import end_lease
+    from provision.machines.store import ClusterStore
+
+    end_lease(ClusterStore(common.workspace, common.cluster))
+    yield common
 
 
 @contextmanager

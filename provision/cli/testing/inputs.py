@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import Path
@@ -13,10 +13,12 @@ from typing import Any
 
 import click
 
+from provision import grouping
 from provision.cli import play
 from provision.cli.context import Settings
 from provision.cli.deprecated.options import translated
 from provision.cli.password_options import take_passwords
+from provision.cli.testing.node_tests import is_for_nodes
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
 from provision.cluster.throwaway import ADDRESS_VARIABLES
@@ -141,24 +143,39 @@ def write_playbook(role: Path, folder: Path) -> Path:
     return playbook
 
 
-def find_tests(subject: Path | None, given: Sequence[str]) -> Sequence[Path | str]:
-    """Return the given tests, or else the folder tests/ of the role or the project.
+def find_tests(
+    subject: Path | None, given: Sequence[str], note: Callable[[str], object] = str
+) -> Sequence[Path | str]:
+    """Return the given tests, or else those in tests/ of the role or the project.
+
+    Parameters:
+        note: is told about the project's tests that are not meant for nodes.
 
     Raises:
         UsageError: a given path contains no tests.
     """
     for path in given:
-        if not (Path(path.partition("::")[0]).is_file() or _has_tests(Path(path))):
+        if not (Path(path.partition("::")[0]).is_file() or _test_files(Path(path))):
             raise UsageError(
                 f"there are no tests in {path}",
                 hint="name a Python file, or a folder with files such as test_web.py",
             )
-    if subject is None:
-        parents = [Path()]
-    else:
-        parents = [subject] if subject.is_dir() else [subject.parent, Path()]
-    return given or [path / "tests" for path in parents if _has_tests(path / "tests")][:1]
+    if given:
+        return given
+    if subject is not None and subject.is_dir():
+        return [subject / "tests"] if _test_files(subject / "tests") else []
+    for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
+        files = _test_files(folder)
+        selected = [file for file in files if is_for_nodes(file, folder)]
+        if others := [str(file) for file in files if file not in selected]:
+            note(
+                f"skipping tests that use no node: {grouping.names(others)}; "
+                f"`--tests {folder}` runs them too"
+            )
+        if selected:
+            return selected if others else [folder]
+    return []
 
 
-def _has_tests(folder: Path) -> bool:
-    return any(folder.rglob("test_*.py")) or any(folder.rglob("*_test.py"))
+def _test_files(folder: Path) -> list[Path]:
+    return sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -71,6 +72,25 @@ class Trial:
     def is_plain(self) -> bool:
         """Return whether the nodes are without Docker and Consul."""
         return bool(self.up_options["no_install"])
+
+
+@contextmanager
+def own_folder(reports: Path, cluster: str) -> Iterator[Path]:
+    """Reserve the folder for reports. If another test has it, yield a subfolder instead."""
+    prepare(reports / _REPORTS[0])
+    with ExitStack() as stack:
+        try:
+            descriptor = os.open(reports, os.O_RDONLY)
+            stack.callback(os.close, descriptor)
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            reports /= cluster
+            click.echo(
+                clean(f"note: another test is running, so reports go to {reports}"), err=True
+            )
+        except OSError:  # NFS cannot lock a folder.
+            pass
+        yield reports
 
 
 def run(trial: Trial) -> None:

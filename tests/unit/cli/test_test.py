@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.testing.inputs import find_tests
+from provision.cli.testing.stages import own_folder
 from provision.cluster.project_file import read_project_file
 from provision.cluster.throwaway import declare
 
@@ -79,7 +80,50 @@ def test_role_uses_only_its_own_python_tests(
     monkeypatch.chdir(tmp_path)
     for name in ("tests/test_site.py", "web/tests/test.yml", "db/tests/test_db.py"):
         Path(name).parent.mkdir(parents=True)
-        Path(name).touch()
+        Path(name).write_text("def test_it(host): pass")
     assert find_tests(Path("web"), ()) == []
     assert find_tests(Path("db"), ()) == [Path("db/tests")]
     assert find_tests(Path("playbooks/site.yml"), ()) == [Path("tests")]
+
+
+CONFTEST = """
+@pytest.fixture
+def page(host): ...
+@pytest.fixture(scope="session")
+def plan(): ...
+"""
+
+
+@pytest.mark.parametrize(
+    ("text", "is_selected"),
+    [
+        ("class TestWeb:\n def test_it(self, cluster): ...", True),
+        ("def test_it(page): ...", True),
+        ("@pytest.mark.usefixtures('page')\ndef test_it(): ...", True),
+        ("import testinfra.utils", True),
+        ("def test_it(): run(['provision', 'status'])", True),
+        ("def test_it(host", True),
+        ("import shop\ndef test_it(tmp_path): ...", False),
+        ("'provision is not used here'\ndef connect(host): ...", False),
+        ("def test_it(plan): ...", False),
+        ("@pytest.mark.parametrize('host, port', [])\ndef test_it(host, port): ...", False),
+    ],
+)
+def test_only_tests_for_nodes_are_collected(tmp_path, monkeypatch, text, is_selected) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("tests").mkdir()
+    Path("tests/conftest.py").write_text(CONFTEST)
+    Path("tests/test_web.py").write_text("def test_it(host): ...")
+    Path("tests/test_other.py").write_text(text)
+    notes = []
+    expected = "tests" if is_selected else "tests/test_web.py"
+    assert find_tests(Path("site.yml"), (), notes.append) == [Path(expected)]
+    assert ("test_other.py" in str(notes)) != is_selected
+    assert find_tests(Path("site.yml"), ["tests"]) == ["tests"]
+
+
+def test_two_tests_in_one_folder_do_not_mix_their_reports(tmp_path: Path) -> None:
+    with own_folder(tmp_path, "a") as first, own_folder(tmp_path, "b") as second:
+        assert (first, second) == (tmp_path, tmp_path / "b")
+    with own_folder(tmp_path, "c") as third:
+        assert third == tmp_path
