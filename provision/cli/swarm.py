@@ -125,10 +125,10 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.autolock import unlock
+    from provision.cluster.swarm.restart import unlock_and_repair
 
     with open_operation(ctx, SwarmOperation) as operation:
-        unlocked = unlock(operation)
+        unlocked = unlock_and_repair(operation)
     if not unlocked:
         click.echo("no manager is locked")
 

@@ -21,7 +21,8 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import autolock, pins
+from provision.cluster.swarm import pins
+from provision.cluster.swarm.restart import unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -244,7 +245,7 @@ def _wait_until_healthy(
                 raise _unhealthy(findings, timeout)
 
     if has_swarm:
-        autolock.unlock(operation)
+        unlock_and_repair(operation)
         wait([*swarm.CHECKS, _TASKS_ARE_CURRENT])
     if has_consul:
         wait(consul.checks(cluster.consul))

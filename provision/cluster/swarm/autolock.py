@@ -229,6 +229,24 @@ def unlock(operation: Operation) -> Sequence[Node]:
     return locked
 
 
+def has_lost_networks(view: ClusterView, node: Node) -> bool:
+    """Return whether a manager looks healthy, but cannot start tasks on overlay networks.
+
+    When Docker unlocks, it tells its network controller to leave the swarm, and joins again without
+    waiting. If the controller leaves last, it stays outside until Docker restarts. See UnlockSwarm
+    in daemon/cluster/swarm.go, and clusterAgentInit in libnetwork: https://github.com/moby/moby
+    """
+    # The controller sees this request first. If it passes it on, the swarm refuses the name.
+    network = {"Name": "provision probe", "Driver": "bridge", "Scope": "swarm"}
+    try:
+        swarm = swarm_of(view, node)
+        if swarm.get("LocalNodeState") == "active" and swarm.get("ControlAvailable"):
+            view.engine(node, "test its networks").post("/networks/create", network)
+    except NoAnswer as error:
+        return "swarm is not active" in error.finding.reason
+    return False
+
+
 def _unlock(view: ClusterView, node: Node, saved_keys: Sequence[str]) -> list[Finding]:
     for key in saved_keys:
         try:

@@ -15,7 +15,7 @@ from provision.access.swarm import Member, members, swarm_of, tasks
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import hold
-from provision.cluster.swarm.autolock import unlock
+from provision.cluster.swarm.autolock import has_lost_networks, unlock
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
@@ -24,6 +24,9 @@ from provision.waiting import attempts
 
 HAND_OVER_SECONDS = 10.0
 """Seconds for which one request lets a node watch for the containers of its new tasks."""
+
+_REPAIRS = 3
+_RESTART = "systemctl reset-failed docker.socket docker || true; systemctl restart docker"
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +93,7 @@ def bring_back(
             host=node.name,
             hint="remove /var/lib/provision/docker-restart.json on the node",
         ) from None
-    manager = _wait_until_ready(operation, node, identity, rejoin)
+    manager = _rejoin(operation, node, identity, rejoin)
     availability = ""
     if manager is not None:
         entry = next(entry for entry in members(view, manager) if entry.id == identity)
@@ -119,6 +122,22 @@ def bring_back(
             host=node.name,
             hint="start them with `docker start` on the node, and run the same command again",
         )
+
+
+def _rejoin(operation: Operation, node: Node, identity: str, seconds: float) -> Node | None:
+    """Wait as ``_wait_until_ready`` does, and restart an Engine that has lost its networks."""
+    for repairs_left in range(_REPAIRS, -1, -1):
+        manager = _wait_until_ready(operation, node, identity, seconds)
+        if manager is None or not has_lost_networks(operation.view, node):
+            return manager
+        if repairs_left:
+            operation.progress(f"note: {node.name}: restarting Docker to regain overlay networks")
+            operation.run(node, _RESTART)
+    raise MachineError(
+        f"Docker cannot use overlay networks after {_REPAIRS} restarts: swarm is not active",
+        host=node.name,
+        hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
+    )
 
 
 def _wait_until_ready(

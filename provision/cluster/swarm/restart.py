@@ -133,6 +133,16 @@ def restart_engines(
             operation.play(playbook, limit=[node.name])
 
 
+def unlock_and_repair(operation: Operation) -> Sequence[Node]:
+    """Unlock nodes as ``autolock.unlock`` does, and restart those that lose their networks."""
+    unlocked = autolock.unlock(operation)
+    for node in operation.view.managers:
+        if autolock.has_lost_networks(operation.view, node):
+            with convert_no_answer(), out_of_service(operation, node):
+                pass  # Bringing the node back repairs it.
+    return unlocked
+
+
 def in_restart_order(
     nodes: Sequence[Node], survey: Survey, unfinished: Collection[Node]
 ) -> list[Node]:

@@ -236,6 +236,31 @@ def test_unlock_unlocks_restarted_managers(lab: CommandLine) -> None:
     assert "swarm_unlock_key" not in secrets.read_text()
 
 
+WRONG_KEYS = """
+for attempt in $(seq 100); do
+    curl -s --unix-socket /run/docker.sock -H 'Content-Type: application/json' \\
+        -d '{"UnlockKey": "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}' \\
+        'http://docker/swarm/unlock?[1-20]' >/dev/null
+done
+"""
+"""Each attempt runs the race that `has_lost_networks` describes, and one loss is enough."""
+
+
+def test_unlock_repairs_a_manager_that_has_lost_its_overlay_networks(lab: CommandLine) -> None:
+    lab.run("swarm", "autolock", "on")
+    for _ in range(5):
+        lab.on(3, f"systemctl reset-failed docker; systemctl restart docker; {WRONG_KEYS}")
+        if "regain overlay networks" in lab.run("swarm", "unlock").stdout:
+            break
+    else:
+        pytest.fail("Docker has not lost the race")
+    on_it = f"--constraint node.hostname=={lab.node(3)} {OPTIONS}"
+    lab.on(1, f"docker service create -q --name back {on_it} provision/probe:1 sleep 1d")
+    assert nodes_of_service(lab, "back") == [3]
+    lab.on(1, "docker service rm back")
+    lab.run("swarm", "autolock", "off")
+
+
 def test_a_plan_changes_nothing(lab: CommandLine) -> None:
     state = (lab.state / "state.json").read_bytes()
     plan = json.loads(lab.run("plan", "--nodes", "3", "--json").stdout)
