@@ -1,7 +1,7 @@
-# Jobs for GitLab CI. Set the variables PROVISION_REPOSITORY and PROVISION_PLAY; see docs/ci.md.
+# Jobs for GitLab CI. Set PROVISION_REPOSITORY, PROVISION_VERSION and PROVISION_PLAY; see docs/ci.md.
 .provision:
   before_script:
-    - git clone --quiet --depth 1 "$PROVISION_REPOSITORY" provision-source
+    - git clone --quiet --depth 1 ${PROVISION_VERSION:+--branch "$PROVISION_VERSION"} "$PROVISION_REPOSITORY" provision-source
   artifacts:
     when: always
     paths: [reports/]

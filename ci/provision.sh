@@ -39,6 +39,15 @@ case $command in
     for stage in up bootstrap play verify; do # Jobs may publish the report under these names.
       [ ! -e reports/test.html ] || cp reports/test.html "reports/$stage.html"
     done
+    # This report exists once the first run has passed, which was all that jobs up to 0.3.0 asked.
+    if [ "$status" -ne 0 ] && [ -e reports/idempotence.xml ]; then
+      echo "note: to run the playbook once and without your tests, as releases before 0.4.0 did, set:" >&2
+      if [ -n "${GITHUB_ACTION_PATH:-}" ]; then
+        echo "  test: --no-idempotence --no-tests" >&2
+      else
+        echo "  PROVISION_TEST='--no-idempotence --no-tests'" >&2
+      fi
+    fi
     exit "$status"
     ;;
   clean)

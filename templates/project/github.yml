@@ -1,11 +1,11 @@
 # Tests site.yml on a new cluster. Replace `example` with the organization that has your copy of
-# provision.
+# provision, and tag that copy with the version below.
 on: push
 jobs:
   cluster:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - uses: example/provision/ci@main
+      - uses: example/provision/ci@v0.5.0
         with:
           play: site.yml

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from provision import __version__
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -41,3 +43,11 @@ def test_ci_files_follow_their_schema(tmp_path: Path, schema: str, texts: list[s
         text=True,
     )
     assert process.returncode == 0, process.stdout + process.stderr
+
+
+def test_examples_pin_this_version() -> None:
+    root = Path(__file__).parents[2]
+    files = [root / "README.md", root / "docs/ci.md", *root.glob("templates/project/git*.yml")]
+    for file in files:
+        pins = re.findall(r"(?:provision/ci@|ref: |PROVISION_VERSION: )(\S+)", file.read_text())
+        assert set(pins) == {f"v{__version__}"}, file

@@ -22,6 +22,8 @@ import docker
 import pytest
 import yaml
 
+from tests.software import SOFTWARE
+
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
@@ -85,10 +87,13 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     subprocess.run([*git, "init", "--quiet"], check=True)
     subprocess.run([*git, "add", "ci"], check=True)
     subprocess.run([*git, "commit", "--quiet", "--message", "test"], check=True)
+    subprocess.run([*git, "tag", "v1"], check=True)
     project = folder / "project"
     project.mkdir()
     cluster = f"t{uuid.uuid4().hex[:6]}"
-    (project / "provision.yaml").write_text(f"name: {cluster}{DECLARATION}")
+    (project / "provision.yaml").write_text(
+        f"name: {cluster}{DECLARATION}variables: {json.dumps(SOFTWARE)}\n"
+    )
     (project / "site.yml").write_text(PLAYBOOK)
     try:
         yield Job(project, source, folder / "bin", cluster)
@@ -131,7 +136,10 @@ def test_gitlab_job_fails_only_if_the_cluster_has_drifted(job: Job) -> None:
     jobs = yaml.safe_load((job.source / "ci" / "gitlab.yml").read_text())
     commands = "\n".join([*jobs[".provision"]["before_script"], *jobs["provision-drift"]["script"]])
     variables = {"PROVISION_REPOSITORY": job.source.as_uri()}
-    job.run(commands, {**variables, "PROVISION_PLAY": "site.yml -e release=1"})
+    job.run(
+        commands,
+        {**variables, "PROVISION_VERSION": "v1", "PROVISION_PLAY": "site.yml -e release=1"},
+    )
     shutil.rmtree(job.folder / "provision-source")
     job.run(commands, {**variables, "PROVISION_PLAY": "site.yml -e release=2"}, expect=3)
 

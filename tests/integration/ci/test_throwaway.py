@@ -15,6 +15,7 @@ import pytest
 
 from provision.inventory.vault import Vault
 from tests.compat import ansible_venv
+from tests.software import SOFTWARE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(300)]
 
@@ -149,7 +150,8 @@ def test_each_release_gets_a_node() -> None:
 
 @pytest.mark.long
 def test_playbook_runs_on_a_formed_cluster_with_the_projects_settings() -> None:
-    write("provision.yaml", "name: production\nnodes: 1\nconsul: {datacenter: lab}\n")
+    settings = "name: production\nnodes: 1\nconsul: {datacenter: lab}\n"
+    write("provision.yaml", f"{settings}variables: {SOFTWARE}\n")
     write("site.yml", "- hosts: swarm_managers\n  tasks: [{command: docker node ls}]\n")
     write(
         "tests/test_site.py",
