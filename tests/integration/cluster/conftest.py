@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import time
 import uuid
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ import pytest
 
 from tests.integration.cluster.secret_search import ProcessLog
 from tests.integration.command_line import provision
+from tests.waiting import eventually
 
 HEALTH_TIMEOUT = 300.0
 """Seconds to wait for a healthy cluster. Other tests may keep the machine busy."""
@@ -78,15 +78,15 @@ class CommandLine:
         A single run of `status` can fail, because autopilot considers a server unhealthy after
         200 ms without contact.
         """
-        deadline = time.monotonic() + HEALTH_TIMEOUT
-        while True:
-            result = self.run("status", "--json", expect=None)
-            status: dict[str, Any] = json.loads(result.stdout)
-            if status["healthy"]:
-                assert result.returncode == 0
-                return status
-            assert time.monotonic() < deadline, result.stdout
-            time.sleep(3)
+        result = eventually(
+            lambda: self.run("status", "--json", expect=None),
+            "the cluster is healthy",
+            accept=lambda result: json.loads(result.stdout)["healthy"],
+            timeout=HEALTH_TIMEOUT,
+            interval=3,
+        )
+        assert result.returncode == 0
+        return json.loads(result.stdout)
 
 
 @pytest.fixture(scope="module")

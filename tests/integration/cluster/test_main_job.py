@@ -14,7 +14,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
 import uuid
 import xml.etree.ElementTree as ET
@@ -33,6 +32,7 @@ from provision.machines.places import cache_directory
 from tests.contract.cluster_outputs import OF_CLUSTER, VERIFY_JSON, VERIFY_JUNIT, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
+from tests.integration.cluster.networks.clients import is_listening
 from tests.integration.cluster.secret_search import (
     ProcessLog,
     entries_changed_since,
@@ -41,6 +41,7 @@ from tests.integration.cluster.secret_search import (
     secrets_of,
 )
 from tests.integration.command_line import changes, provision
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 
@@ -202,15 +203,8 @@ def _tunnel(cluster: CommandLine, remote: int) -> Iterator[int]:
     config = str(cluster.state / "ssh_config")
     forward = f"127.0.0.1:{port}:127.0.0.1:{remote}"
     client = subprocess.Popen(["ssh", "-F", config, "-N", "-L", forward, cluster.node(1)])
-    deadline = time.monotonic() + 60
     try:
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", port), timeout=1).close()
-                break
-            except OSError:
-                assert time.monotonic() < deadline, "ssh did not open the tunnel"
-                time.sleep(0.1)
+        eventually(lambda: is_listening(f"http://127.0.0.1:{port}"), "ssh has opened the tunnel")
         yield port
     finally:
         # OpenSSH 9.2 can miss a SIGTERM that arrives just before it waits, and then wait forever.
@@ -336,11 +330,12 @@ def test_up_completes_a_killed_up_that_adds_nodes(cluster: CommandLine) -> None:
         stderr=subprocess.DEVNULL,
     )
     engine = docker.from_env()
-    deadline = time.monotonic() + 120
     filters: dict[str, Any] = {"name": cluster.node(4)}
-    while not engine.containers.list(all=True, filters=filters, ignore_removed=True):
-        assert time.monotonic() < deadline, "up did not create the fourth machine"
-        time.sleep(0.1)
+    eventually(
+        lambda: engine.containers.list(all=True, filters=filters, ignore_removed=True),
+        "up has created the fourth machine",
+        interval=0.1,
+    )
     os.kill(process.pid, signal.SIGKILL)
     process.wait()
     assert "join new nodes" in cluster.run("up", "--nodes", "5").stdout

@@ -8,7 +8,6 @@ from __future__ import annotations
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -17,6 +16,7 @@ import pytest
 from provision.machines.debian_sources import host_mirror
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
+from tests.waiting import eventually
 
 
 def cached_folder(name: str, make: Callable[[Path], None]) -> Path:
@@ -47,15 +47,13 @@ def unused_port() -> int:
 def wait_for_port(address: str) -> None:
     """Wait until something listens on ``HOST:PORT``."""
     host, _, port = address.rpartition(":")
-    deadline = time.monotonic() + 60
-    while True:
-        try:
-            socket.create_connection((host, int(port)), timeout=1).close()
-        except OSError:
-            assert time.monotonic() < deadline, f"nothing listens on {address}"
-            time.sleep(0.05)
-        else:
-            return
+
+    def is_open() -> bool:
+        with socket.socket() as connection:
+            connection.settimeout(1)
+            return connection.connect_ex((host, int(port))) == 0
+
+    eventually(is_open, f"something listens on {address}", interval=0.05)
 
 
 def download(release: str, names: Sequence[str], folder: Path) -> list[Path]:

@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from tests.waiting import eventually
+
 pytestmark = pytest.mark.node
 
 PLAY = """
@@ -57,10 +59,7 @@ def programs_end(start_play: Callable[..., Any]) -> bool:
 
     The agent kills them when it notices that its channel is closed.
     """
-    deadline = time.monotonic() + 60
-    while (exit_code := start_play(FIND_SLEEP).wait()) != 2 and time.monotonic() < deadline:
-        time.sleep(0.25)
-    return bool(exit_code == 2)
+    return eventually(lambda: start_play(FIND_SLEEP).wait() == 2, timeout=60)
 
 
 def test_the_next_run_starts_the_handlers_of_a_killed_run(start_play: Callable[..., Any]) -> None:

@@ -11,7 +11,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -23,6 +22,7 @@ from provision.transport import agent_session
 from provision.transport.pool import SessionPool
 from provision.transport.session import Request
 from provision.transport.target import Become, Target
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.node
 Shell = Callable[..., str]
@@ -38,19 +38,11 @@ def process_ids(shell: Shell, pattern: str) -> set[str]:
 
 def process_ends(shell: Shell, pattern: str, excluded: frozenset[str] = frozenset()) -> bool:
     """Return whether the matching processes end, except the excluded ones."""
-    return _eventually(lambda: process_ids(shell, pattern) <= excluded)
+    return eventually(lambda: process_ids(shell, pattern) <= excluded, timeout=40)
 
 
 def process_starts(shell: Shell, pattern: str) -> bool:
-    return _eventually(lambda: bool(process_ids(shell, pattern)))
-
-
-def _eventually(condition: Callable[[], bool]) -> bool:
-    for _ in range(200):
-        if condition():
-            return True
-        time.sleep(0.1)
-    return False
+    return eventually(lambda: bool(process_ids(shell, pattern)))
 
 
 def test_a_session_provides_facts_and_answers_requests(pool: SessionPool, node: Any) -> None:
@@ -229,7 +221,7 @@ def test_no_agent_is_installed_while_changes_are_forbidden(
         with pytest.raises(ValueError, match="bad playbook"), pool.changing_nothing():
             thread = threading.Thread(target=open_session, args=(pool,))
             thread.start()
-            assert _eventually(lambda: bool(shell(f"pgrep -u early -f {AGENT_PATTERN!r} || true")))
+            assert eventually(lambda: bool(shell(f"pgrep -u early -f {AGENT_PATTERN!r} || true")))
             raise ValueError("bad playbook")
         thread.join(30)
         assert isinstance(results.pop(), Unreachable)

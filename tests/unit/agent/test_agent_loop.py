@@ -2,7 +2,6 @@ from __future__ import annotations
 
 import os
 import signal
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -10,27 +9,23 @@ from typing import Any
 import pytest
 
 from tests.unit.agent.conftest import RunningAgent
+from tests.waiting import eventually
 
 
 def has_ended(pid: int) -> bool:
-    """Wait for a process to end, and return whether it did. A zombie counts as ended."""
-    for _ in range(100):
+    """Wait for a process to end. A zombie counts as ended."""
+
+    def is_gone() -> bool:
         try:
-            state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+            return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
         except OSError:
             return True
-        if state == "Z":
-            return True
-        time.sleep(0.05)
-    return False
+
+    return eventually(is_gone, f"process {pid} has ended", timeout=10, interval=0.05)
 
 
 def wait_for_number(path: Path) -> int:
-    for _ in range(100):
-        if path.exists() and path.read_text().strip():
-            return int(path.read_text())
-        time.sleep(0.05)
-    raise AssertionError(f"nothing was written to {path}")
+    return int(eventually(lambda: path.exists() and path.read_text().strip(), interval=0.05))
 
 
 def test_the_hello_contains_the_facts(agent: RunningAgent) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import os
 import threading
-import time
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ import pytest
 from provision.agent import protocol, temporary_files
 from provision.agent.incoming import MAX_WAITING_CHUNKS, STREAMED_SIZE, IncomingContent
 from tests.unit.agent.conftest import RunningAgent
+from tests.waiting import eventually
 
 CONTENT = os.urandom(1 << 20) * (STREAMED_SIZE // (1 << 20) + 2) + b"the last, odd piece"
 
@@ -26,14 +26,6 @@ def copying(dest: Path, content: bytes = CONTENT, **more: Any) -> dict[str, Any]
 
 def unfinished_files(folder: Path) -> list[str]:
     return [path.name for path in folder.iterdir() if path.name.startswith(".provision-")]
-
-
-def eventually(condition: Any) -> bool:
-    for _ in range(200):
-        if condition():
-            return True
-        time.sleep(0.05)
-    return False
 
 
 @pytest.mark.parametrize("diff", [False, True])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -40,16 +39,6 @@ def start(call, node, unit: str, port: int, options: str) -> None:
     )
     result = call(node, "shell", cmd=f"rm -rf /tmp/{unit}; {command}")
     assert result["rc"] == 0, result
-
-
-def wait_for(function, condition):
-    """Call a function until the condition accepts its result, and return that result."""
-    for _ in range(240):
-        result = function()
-        if condition(result):
-            return result
-        time.sleep(0.5)
-    raise AssertionError(result)
 
 
 def stop(call, node, unit: str) -> None:

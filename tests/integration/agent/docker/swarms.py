@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
-
 
 def remove_swarm(call, nodes) -> None:
     """Remove every node from its swarm."""
@@ -15,15 +12,3 @@ def remove_swarm(call, nodes) -> None:
         call(node, "docker_swarm", state="absent", force=True)
     result = call(first, "docker_swarm", state="absent", force=True)
     assert "failed" not in result, result
-
-
-def eventually(condition: Callable[[], bool]) -> bool:
-    """Return whether the condition becomes true.
-
-    Managers receive each other's changes with a delay.
-    """
-    for _ in range(60):
-        if condition():
-            return True
-        time.sleep(0.5)
-    return False

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.waiting import eventually
+
 from . import consul
 
 pytestmark = pytest.mark.node
@@ -24,9 +26,9 @@ def acl(docker_nodes, call):
         """-hcl 'acl { enabled = true default_policy = "deny" }'"""
     )
     consul.start(call, node, UNIT, PORT, options)
-    bootstrap = consul.wait_for(
+    bootstrap = eventually(
         lambda: call(node, "consul_acl_bootstrap", port=PORT),
-        lambda result: "failed" not in result,
+        accept=lambda result: "failed" not in result,
     )
     assert bootstrap["changed"]
     token = bootstrap["result"]["SecretID"]

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from tests.differential.comparison import Example, compare, generated
 from tests.differential.differences.consul import DIFFERENCES
 from tests.differential.machine import ON_NODE
+from tests.waiting import eventually
 
 from . import consul
 from .worlds import TOOLS, ApiWorld, api, flat, some
@@ -188,7 +189,7 @@ def agent(docker_nodes, call, machine):
     consul.start(call, docker_nodes[0], UNIT, PORT, options)
     for path, text in (("acl/policies", "global-management"), (f"health/node/{UNIT}", "passing")):
         command = f"curl -s -H X-Consul-Token:{MASTER} 127.0.0.1:{PORT}/v1/{path} || true"
-        consul.wait_for(lambda c=command: machine.shell(c), lambda answer, t=text: t in answer)
+        eventually(lambda c=command: machine.shell(c), accept=lambda answer, t=text: t in answer)
     with api(docker_nodes[0], f"127.0.0.1:{PORT}", "/v1", **{"X-Consul-Token": MASTER}) as request:
         yield machine, request
     consul.stop(call, docker_nodes[0], UNIT)

@@ -6,6 +6,8 @@ import json
 
 import pytest
 
+from tests.waiting import eventually
+
 from . import consul
 
 pytestmark = pytest.mark.node
@@ -23,8 +25,8 @@ def kv(docker_nodes, call):
     def run_module(check=False, diff=False, **args):
         return call(node, "consul_kv", check=check, diff=diff, port=PORT, host="127.0.0.1", **args)
 
-    consul.wait_for(
-        lambda: run_module(key="ready", value="yes"), lambda ready: "failed" not in ready
+    eventually(
+        lambda: run_module(key="ready", value="yes"), accept=lambda ready: "failed" not in ready
     )
     yield consul.ConsulModules(run_module, node)
     consul.stop(call, node, UNIT)

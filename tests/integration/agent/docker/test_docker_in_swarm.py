@@ -6,8 +6,10 @@ import time
 
 import pytest
 
+from tests.waiting import eventually
+
 from .archives import make_image
-from .swarms import eventually, remove_swarm
+from .swarms import remove_swarm
 
 pytestmark = pytest.mark.node
 
@@ -65,15 +67,12 @@ def service(swarm, call):
 
 def wait_for_running_tasks(call, node, name):
     """Wait until a task of the service runs, and return its tasks."""
-    tasks = []
-    for _ in range(240):
-        tasks = call(node, "docker_swarm_info", tasks=True, tasks_filters={"service": name})[
+    return eventually(
+        lambda: call(node, "docker_swarm_info", tasks=True, tasks_filters={"service": name})[
             "tasks"
-        ]
-        if any(task["CurrentState"] == "running" for task in tasks):
-            break
-        time.sleep(0.5)
-    return tasks
+        ],
+        accept=lambda tasks: any(task["CurrentState"] == "running" for task in tasks),
+    )
 
 
 def test_docker_image_load_loads_only_missing_images(swarm, call):

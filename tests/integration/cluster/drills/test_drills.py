@@ -21,11 +21,11 @@ from tests.contract.cluster_outputs import DRILL
 from tests.contract.promises import assert_outputs_kept
 from tests.data_keepers import IMPORT_IMAGE, create_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import eventually
 from tests.soak.cluster import SoakCluster
 from tests.soak.model import Limits, initial_state
 from tests.soak.plan import parse
 from tests.soak.run import soak
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
 

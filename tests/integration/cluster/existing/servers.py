@@ -6,19 +6,15 @@ import os
 import shlex
 import subprocess
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
-from provision.waiting import attempts
 from tests import data_keepers, software
-from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
+from tests.integration.cluster.conftest import CommandLine
 from tests.integration.conftest import RealNode, image_with_docker, new_lab
-
-T = TypeVar("T")
 
 PACKAGES = software.OPTIONS
 """Options of `up` that select the software of the servers, so that nothing is downloaded."""
@@ -130,11 +126,3 @@ def created_cluster(folder: Path, *options: str) -> Iterator[CommandLine]:
     finally:
         if cluster.state.exists():
             cluster.run("down", "--yes", expect=None)
-
-
-def eventually(condition: Callable[[], T], what: str) -> T:
-    """Wait until a function returns a true value, and return that value."""
-    for _ in attempts(HEALTH_TIMEOUT, 1):
-        if value := condition():
-            return value
-    raise AssertionError(f"timed out while waiting until {what}")

@@ -19,9 +19,10 @@ from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from tests import data_keepers
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import PACKAGES, command_line, eventually
+from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.lab import LabServer, network_lab
 from tests.integration.command_line import changes
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 

@@ -16,7 +16,8 @@ import pytest
 
 from tests.data_keepers import IMAGE, create_writer, lines_written, run_writer, writer_node
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import created_cluster, eventually
+from tests.integration.cluster.existing.servers import created_cluster
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 

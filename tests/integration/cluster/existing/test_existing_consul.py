@@ -17,11 +17,11 @@ from tests.integration.cluster.existing.servers import (
     PACKAGES,
     Server,
     command_line,
-    eventually,
     existing_servers,
 )
 from tests.integration.command_line import changes
 from tests.software import CONSUL_PROGRAMS
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 

@@ -17,9 +17,9 @@ from tests.integration.cluster.existing.servers import (
     PACKAGES,
     Server,
     command_line,
-    eventually,
     existing_servers,
 )
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 

@@ -17,9 +17,9 @@ from tests.integration.cluster.existing.servers import (
     PACKAGES,
     SMALL,
     created_cluster,
-    eventually,
 )
 from tests.integration.command_line import changes
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 

@@ -10,7 +10,8 @@ import pytest
 
 from tests import data_keepers
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import created_cluster, eventually
+from tests.integration.cluster.existing.servers import created_cluster
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 

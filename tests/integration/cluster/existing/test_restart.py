@@ -20,9 +20,9 @@ from tests.integration.cluster.existing.servers import (
     PACKAGES,
     Server,
     command_line,
-    eventually,
     existing_servers,
 )
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.scenario
 

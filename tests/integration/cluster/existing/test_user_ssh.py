@@ -27,10 +27,10 @@ from tests.compat import ansible_venv
 from tests.integration.cluster.existing.servers import (
     Server,
     command_line,
-    eventually,
     existing_servers,
 )
 from tests.ssh_home import SshHome, ssh_home
+from tests.waiting import eventually
 
 OTHER_KEY = ssh_files.public_key_line(ssh_files.new_private_key(), "").strip()
 PORT = 2222

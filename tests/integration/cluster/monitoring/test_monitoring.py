@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import json
 import re
-import time
 import urllib.error
 import urllib.request
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +22,7 @@ from tests.contract.cluster_outputs import MONITORING
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
@@ -55,18 +55,6 @@ def firing_alerts(lab: CommandLine) -> set[tuple[str, str]]:
     """Return the name and node of each alert that fires, according to Prometheus."""
     labels = [series["metric"] for series in query(lab, 'ALERTS{alertstate="firing"}')]
     return {(alert["alertname"], alert.get("node", "")) for alert in labels}
-
-
-def eventually(condition: Callable[[], bool]) -> bool:
-    """Return whether the condition becomes true.
-
-    An alert fires after a minute, or after several on a busy machine.
-    """
-    for _ in range(150):
-        if condition():
-            return True
-        time.sleep(3)
-    return False
 
 
 def query(lab: CommandLine, expression: str) -> list[dict[str, Any]]:
@@ -154,14 +142,14 @@ def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     lab.run("machine", "stop", lab.node(3))
     expected = {("ConsulDown", lab.node(2)), ("NodeLost", lab.node(3)), ("ConsulQuorumLost", "")}
     try:
-        assert eventually(lambda: expected <= firing_alerts(lab)), firing_alerts(lab)
+        assert eventually(lambda: expected <= firing_alerts(lab), timeout=600, interval=3)
         alerts = status(lab, expect=2)["alerts"]
         assert expected <= {(alert["name"], alert["node"]) for alert in alerts}
         assert lab.run("monitoring", "status", expect=2).stdout.count("firing") >= 3
     finally:
         lab.run("machine", "start", lab.node(3))
         lab.on(2, "systemctl start consul")
-    assert eventually(lambda: not expected & firing_alerts(lab)), firing_alerts(lab)
+    assert eventually(lambda: not expected & firing_alerts(lab), timeout=600, interval=3)
 
 
 @pytest.mark.long

@@ -18,12 +18,12 @@ from pathlib import Path
 from provision.machines.ssh_greeting import ssh_problem
 from tests.integration.cluster.existing.servers import (
     Server,
-    eventually,
     server_image,
     set_up_servers,
 )
 from tests.integration.conftest import Lab, new_lab
 from tests.ssh_home import SshHome, ssh_home
+from tests.waiting import eventually
 
 _INSTALL_NFT = (
     "command -v nft || { apt-get update && apt-get install -y --no-install-recommends nftables; }"

@@ -11,9 +11,10 @@ from pathlib import Path
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import PACKAGES, command_line, eventually
+from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.lab import NetworkLab, network_lab
 from tests.integration.cluster.networks.test_addresses import Site, is_open, listeners
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.node, pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 

@@ -17,9 +17,10 @@ from provision.cluster import tunnels
 from provision.cluster.cluster import Cluster
 from provision.machines.driver import ENGINE_PORT
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import PACKAGES, command_line, eventually
+from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks import clients
 from tests.integration.cluster.networks.lab import NetworkLab, network_lab
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
 

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine
-from tests.integration.cluster.existing.servers import PACKAGES, command_line, eventually
+from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks import clients
 from tests.integration.cluster.networks.lab import NetworkLab, network_lab
+from tests.waiting import eventually
 
 pytestmark = [
     pytest.mark.cluster,

@@ -11,12 +11,12 @@ import re
 import signal
 import subprocess
 import sys
-import time
 
 import pytest
 
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(2400)]
 
@@ -36,13 +36,11 @@ def docker_versions(cluster: CommandLine) -> list[str]:
 
 def wait_for_output(cluster: CommandLine, number: int, command: str, expected: str) -> None:
     """Wait until a command on a node prints the expected output."""
-    output = ""
-    for _ in range(240):
-        output = cluster.on(number, command, check=False).strip()
-        if output == expected:
-            return
-        time.sleep(1)
-    pytest.fail(f"{command}: {output!r}, not {expected!r}")
+    eventually(
+        lambda: cluster.on(number, command, check=False).strip(),
+        f"{command} prints {expected}",
+        accept=lambda output: output == expected,
+    )
 
 
 def wait_for_service(cluster: CommandLine, number: int) -> None:
@@ -127,11 +125,10 @@ def _move_leader_off_first_node(cluster: CommandLine) -> str:
 def _wait_for_listed_node(cluster: CommandLine, pattern: str) -> str:
     """Wait until a line of `docker node ls` matches the pattern, and return its first group."""
     list_nodes = "docker node ls --format '{{.Hostname}} {{.ManagerStatus}}'"
-    for _ in range(240):
-        if match := re.search(pattern, cluster.on(2, list_nodes, check=False), re.M):
-            return match[1]
-        time.sleep(1)
-    pytest.fail(f"the second node does not list {pattern}")
+    return eventually(
+        lambda: re.search(pattern, cluster.on(2, list_nodes, check=False), re.M),
+        f"the second node lists {pattern}",
+    )[1]
 
 
 def _kill_upgrade_while_a_node_is_drained(cluster: CommandLine) -> None:

@@ -13,8 +13,7 @@ import signal
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -24,6 +23,7 @@ import yaml
 
 from provision.agent import kernel
 from tests.integration.cluster.conftest import CommandLine
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
@@ -50,13 +50,6 @@ def nodes_of_service(lab: CommandLine, service: str) -> list[int]:
         1, f"docker service ps --filter desired-state=running --format '{{{{.Node}}}}' {service}"
     )
     return sorted(int(name.rpartition("-")[2]) for name in names.split())
-
-
-def wait_until(condition: Callable[[], bool], description: str) -> None:
-    deadline = time.monotonic() + 300
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting until {description}"
-        time.sleep(0.5)
 
 
 def raft_peers(lab: CommandLine) -> list[int]:
@@ -113,7 +106,7 @@ def test_the_documented_container_can_write_only_its_own_keys_in_consul(
     file.write_text(yaml.safe_dump(document))
     lab.run("deploy", "stack", "--detach", "-c", str(file), "shop")
     logs = "for s in greeter other; do docker service logs shop_$s 2>&1; done"
-    wait_until(
+    eventually(
         lambda: all(word in lab.on(1, logs, check=False) for word in ("Success", "denied")),
         "Consul accepts one key and refuses the other",
     )
@@ -182,7 +175,7 @@ def test_drain_names_services_that_cannot_run_elsewhere(lab: CommandLine) -> Non
 def test_bootstrap_drains_managers_and_sets_the_validity_of_certificates(lab: CommandLine) -> None:
     lab.run("bootstrap", "swarm", "--drain-managers", "-e", "swarm_certificate_hours=720")
     assert [row["availability"] for row in nodes(lab).values()] == ["drain"] * 3 + ["active"]
-    wait_until(lambda: set(nodes_of_service(lab, "web")) == {4}, "all replicas run on the worker")
+    eventually(lambda: set(nodes_of_service(lab, "web")) == {4}, "all replicas run on the worker")
     validity = lab.on(1, "docker info --format '{{.Swarm.Cluster.Spec.CAConfig.NodeCertExpiry}}'")
     assert validity.strip() == "720h0m0s"
     lab.run("node", "activate", "1")
@@ -355,7 +348,7 @@ def test_up_completes_a_killed_removal_of_a_node(lab: CommandLine) -> None:
         ["docker", "ps", "-aq", "--filter", f"name=^{lab.node(4)}$"], capture_output=True, text=True
     )
     assert containers.stdout == ""
-    wait_until(
+    eventually(
         lambda: len(nodes_of_service(lab, "web")) == 4, "all replicas run on the remaining nodes"
     )
 

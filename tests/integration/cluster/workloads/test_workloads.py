@@ -12,7 +12,6 @@ import shutil
 import ssl
 import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -25,6 +24,7 @@ from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 from tests.software import NO_REGISTRY
+from tests.waiting import eventually
 
 from .hammer import Hammer, get
 
@@ -73,14 +73,6 @@ def environment(lab: CommandLine, service: str) -> list[str]:
     """Return the environment variables in a service's configuration."""
     (service_details,) = json.loads(docker(lab, "service", "inspect", service))
     return list(service_details["Spec"]["TaskTemplate"]["ContainerSpec"].get("Env") or [])
-
-
-def eventually(condition: Callable[[], bool]) -> bool:
-    for _ in range(240):
-        if condition():
-            return True
-        time.sleep(0.5)
-    return False
 
 
 def test_push_loads_an_image_only_on_nodes_without_it(lab: CommandLine, files: Path) -> None:

@@ -8,8 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -20,6 +19,7 @@ from provision.machines.vagrant import driver as vagrant_module
 from provision.machines.vagrant.driver import VagrantDriver
 from provision.machines.vagrant.shape import ShapeFolder, mark
 from tests.unit.machines.fake_vagrant import Fakes, box_list, status
+from tests.waiting import eventually
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIexample"
 UP = f"""\
@@ -280,18 +280,10 @@ list(Command(folder, dict(os.environ), 60, folder / "log").up(stream_output=True
 def test_the_vagrant_process_of_a_killed_run_finishes(tmp_path: Path, fakes: Fakes) -> None:
     fakes.answer("vagrant up", "==> lab-node-1: created\n" * 9999, sleep=1)
     run = subprocess.Popen([sys.executable, "-c", _RUN, str(tmp_path)])
-    wait_for(lambda: fakes.calls("vagrant"))
+    eventually(lambda: fakes.calls("vagrant"))
     run.kill()
     run.wait()
-    wait_for(lambda: (tmp_path / "log").read_text().count("created") == 9999)
-
-
-def wait_for(condition: Callable[[], object]) -> None:
-    for _ in range(600):
-        if condition():
-            return
-        time.sleep(0.1)
-    pytest.fail("the condition did not become true within 60 s")
+    eventually(lambda: (tmp_path / "log").read_text().count("created") == 9999)
 
 
 @pytest.mark.usefixtures("fakes")
