@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
+import signal
 import tempfile
 import urllib.request
+from pathlib import Path
 
 import pytest
 from xdist.remote import Producer
@@ -18,9 +21,33 @@ register_profiles()
 # Tests must not use the user's own clusters.
 STATE = tempfile.mkdtemp(prefix="provision-tests-")
 os.environ["XDG_STATE_HOME"] = STATE
+# These options are meant for this run, and not for the pytest inside `provision verify`.
+os.environ.pop("PYTEST_ADDOPTS", None)
+# `make test &` in a script ignores SIGINT, nohup ignores SIGHUP, and child processes inherit both.
+if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+    signal.signal(signal.SIGHUP, lambda number, frame: None)
+
+_failed_steps: dict[Path, str] = {}
 
 
-def pytest_runtest_setup() -> None:
+def pytest_collection_finish() -> None:
+    gc.freeze()  # Otherwise, every full collection of garbage walks through all tests.
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item):
+    report = yield
+    if report.failed and item.get_closest_marker("scenario"):
+        _failed_steps.setdefault(item.path, item.name)
+    return report
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if step := _failed_steps.get(item.path):
+        pytest.skip(f"the scenario has failed at {step}")
     # urlopen keeps the proxies of its first call, which may be those of an earlier test.
     urllib.request.install_opener(None)
 

@@ -8,6 +8,7 @@ and the main job in tests/integration/ci, start the real program.
 from __future__ import annotations
 
 import atexit
+import gc
 import multiprocessing
 import os
 import subprocess
@@ -69,6 +70,7 @@ def run(
 
 
 def _run_command(command: list[str], cwd: Path, env: dict[str, str], files: Sequence[str]) -> None:
+    gc.freeze()  # Collections would copy all the memory that the fork shares with its parent.
     for descriptor, file in enumerate(files):
         os.dup2(os.open(file, os.O_RDWR | os.O_APPEND), descriptor)
     os.chdir(cwd)
