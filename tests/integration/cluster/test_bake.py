@@ -26,11 +26,13 @@ from provision.report.command_output import CommandOutput
 from provision.report.narration import Line
 from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from tests.integration.http_proxy import http_proxy
+from tests.software import DEBIAN
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
 PASSWORD = "password-of-test-bake"
 VARIABLES = {
+    **DEBIAN,
     # This value selects an image that no other module uses.
     "docker_supported_architectures": ["x86_64", "aarch64", "armv7l", "test-bake"],
     "docker_environment": {"TOKEN": PASSWORD},
@@ -181,7 +183,6 @@ def test_nodes_use_the_proxy_of_this_machine(
 ) -> None:
     assert "refused" not in proxy
     assert any("/docker.io_" in request for request in proxy), "apt does not use the proxy"
-    assert "CONNECT download.docker.com:443" in proxy
     for run in runs:
         info = execute(engine, run.node, ["docker", "info"])
         assert "HTTP Proxy: http://xxxxx:xxxxx@" in info

@@ -13,6 +13,7 @@ import pytest
 
 from provision.cli.docker_group import SOCKET
 from tests.integration.conftest import image_with_docker
+from tests.software import OPTIONS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
@@ -41,7 +42,7 @@ def test_an_ordinary_user_creates_a_cluster_and_owns_its_files() -> None:
     with tempfile.TemporaryDirectory() as home:
         os.chown(home, USER, -1)
         try:
-            for command in (up, ("bootstrap",), ("verify",)):
+            for command in ((*up, *OPTIONS), ("bootstrap",), ("verify",)):
                 result = run_as_user(home, *cluster, *command)
                 assert result.returncode == 0, result.stdout + result.stderr
             assert {path.lstat().st_uid for path in Path(home).rglob("*")} == {USER}

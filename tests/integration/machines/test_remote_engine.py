@@ -20,6 +20,7 @@ from provision.machines.baked_image import BASE
 from provision.machines.docker.publishing import choices
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import provision
+from tests.software import OPTIONS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
 
@@ -123,7 +124,7 @@ def test_up_continues_after_its_engine_stopped(remote: Remote) -> None:
     second_cluster = Remote(remote.folder, name, remote.engine, remote.host)
     command = ["-v", "up", "--nodes", "2", "--managers", "1", "--cpus", "1", "--memory", "512"]
     with subprocess.Popen(
-        [sys.executable, "-m", "provision", "--cluster", name, *command],
+        [sys.executable, "-m", "provision", "--cluster", name, *command, *OPTIONS],
         cwd=remote.folder,
         env={**os.environ, **remote.engine, "NO_COLOR": "1", "PYTHONUNBUFFERED": "1"},
         stdout=subprocess.PIPE,
