@@ -9,7 +9,7 @@ PROVISION := $(VENV)/bin/provision
 LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quiet --no-header --no-emit-index-url \
 	--generate-hashes --universal --python-version 3.11
 # Unit tests that start few or no processes.
-FAST_TESTS := $(addprefix tests/unit/,access cli compose inventory playbook report templating verify)
+FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report templating verify)
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
@@ -52,8 +52,9 @@ test: test-prerequisites ## Run everything that CI runs
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
 	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/differential tests/contract tests/unit
 
-test-long: node-image ## Run the test files that have slow scenarios, including those scenarios
-	$(PYTEST_ON_NODES) $$(grep -rl --include='test_*.py' 'mark\.long' tests)
+test-long: node-image ## Run the slow tests; AREA=cluster/consul selects a folder or file in tests/integration
+	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" \
+		$(if $(AREA),tests/integration/$(AREA),tests/integration tests/compat tests/differential)
 
 test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
 	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential
@@ -75,7 +76,7 @@ test-fast: $(VENV)/.installed ## Run the fastest checks and unit tests
 	$(PYTHON) -m pytest $(FAST_TESTS) --hypothesis-profile fast -n $(WORKERS) -q
 
 unit: $(VENV)/.installed ## Run the tests that need no nodes
-	$(PYTHON) -m pytest tests/unit tests/compat tests/differential tests/contract -n $(WORKERS) -q
+	$(PYTHON) -m pytest tests/unit tests/compat tests/differential tests/contract -m "not long" -n $(WORKERS) -q
 
 compat: test-prerequisites ## Compare provision and the recorded results with ansible-playbook
 	$(WITH_ENGINE) $(PYTHON) -m pytest tests/compat tests/integration/compat -n $(WORKERS) -q --ansible=verify
@@ -86,12 +87,12 @@ ansible-targets: test-prerequisites ## Run ansible-core's integration targets wi
 node-image: test-prerequisites
 	$(PROVISION) image bake -e "$$($(PYTHON) -m tests.software)"
 
-integration: node-image ## Run the tests on real nodes
+integration: node-image ## Run only those tests of `make test` that need nodes
 	$(PYTEST_ON_NODES) -m "not long" tests/integration
 
 test-lowest: test-prerequisites ## Run unit and SSH tests with the oldest dependencies that pyproject.toml allows
 	$(WITH_ENGINE) scripts/lowest-versions -n $(WORKERS) -q -k "not can_be_requested_are_valid" $(FAST_TESTS) \
-		$(addprefix tests/unit/,cluster machines transport) $(wildcard tests/integration/transport/test_*.py)
+		$(addprefix tests/unit/,machines transport) $(wildcard tests/integration/transport/test_*.py)
 
 test-ordinary: ## Run `make demo` as an ordinary user in a plain Debian VM
 	@scripts/prerequisites --vm

@@ -7,10 +7,14 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 from hypothesis import settings
 from hypothesis.internal.conjecture import engine, providers
+
+IS_FULL_SIZE = bool(os.environ.get("PROVISION_TEST_FULL_SIZE"))
+"""Whether tests with the marker ``scaled`` run in their long form, as in `make test-long`."""
 
 DEFAULT = 100
 PROFILES = {"project": DEFAULT, "fast": DEFAULT // 10, "thorough": 20 * DEFAULT}

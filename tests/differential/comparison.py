@@ -11,6 +11,7 @@ import pytest
 from hypothesis import HealthCheck, currently_in_test_context, event, settings
 
 from tests.differential.machine import Result
+from tests.examples import IS_FULL_SIZE
 
 STEPS = ("check", "first", "second")
 """The runs of an example: in check mode, then twice for real."""
@@ -110,16 +111,17 @@ def compare(
     pytest.fail(_describe(example, ours, theirs), pytrace=False)
 
 
-def generated(number: int) -> settings:
-    """Run a test with this many fixed examples, or with more and random ones in a long run."""
-    return settings(
-        max_examples=max(1, round(number * (SCALE or 1))),
+def generated(number: int) -> Callable:
+    """Run a test with this many fixed examples, a fifth of them, or SCALE times as many."""
+    configure = settings(
+        max_examples=max(1, round(number * (SCALE or (1 if IS_FULL_SIZE else 0.2)))),
         derandomize=not SCALE,
         database=None,
         deadline=None,
         report_multiple_bugs=False,
         suppress_health_check=[HealthCheck.too_slow, HealthCheck.function_scoped_fixture],
     )
+    return lambda test: pytest.mark.scaled(configure(test))
 
 
 def _count(outcome: str) -> None:

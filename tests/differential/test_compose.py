@@ -28,7 +28,7 @@ from tests.differential.differences.compose import IN_FILES
 from tests.differential.stack_settings import REFUSED, compare_settings, translate, translated
 from tests.integration.online.docker_packages import docker_packages
 
-pytestmark = pytest.mark.differential
+pytestmark = [pytest.mark.differential, pytest.mark.long]
 
 
 @pytest.fixture(scope="module")

@@ -26,7 +26,9 @@ from tests.integration.journals import journals
 from tests.software import SOFTWARE
 
 FILE_ORDER = (
+    "integration/cluster/test_every_command",
     "integration/machines/virtualbox/",
+    "integration/ci/test_workflows",
     "integration/faults/",
     "integration/cluster/nodes/",
     "integration/online/",
@@ -51,7 +53,7 @@ FILE_ORDER = (
 )
 """Test files that take minutes, and therefore start first.
 
-Drills and fault tests mostly wait for timeouts, so the files in compat/ run at the same time.
+Files that mostly wait for timeouts alternate with those that keep a CPU busy.
 """
 
 

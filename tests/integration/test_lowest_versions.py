@@ -5,8 +5,11 @@ import sys
 import tomllib
 from pathlib import Path
 
+import pytest
 from packaging.requirements import Requirement
 from packaging.version import Version
+
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 

@@ -17,7 +17,7 @@ from tests.integration.cluster.conftest import HEALTH_TIMEOUT, CommandLine
 from tests.integration.command_line import changes
 from tests.integration.conftest import image_with_docker
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1500)]
 
 PLAYBOOKS = ("copy/site.yml", "copy/monitoring.yml")
 
@@ -62,7 +62,6 @@ def test_ansible_playbook_forms_a_cluster_that_bootstrap_leaves_unchanged(tmp_pa
             cluster.run("down", "--yes", expect=None)
 
 
-@pytest.mark.long
 def test_shipped_playbooks_build_the_same_cluster_with_ansible_playbook(tmp_path: Path) -> None:
     cluster = CommandLine(tmp_path, f"t{uuid.uuid4().hex[:6]}")
     # Two nodes suffice for all roles: a manager and Consul server, and a worker and Consul client.

@@ -28,7 +28,7 @@ from provision.runner.events import Event, HostFinished, Status, TaskStarted
 from tests.integration.http_proxy import http_proxy
 from tests.software import DEBIAN
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(600)]
 
 PASSWORD = "password-of-test-bake"
 VARIABLES = {

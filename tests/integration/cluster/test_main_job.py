@@ -304,6 +304,7 @@ def test_status_reports_a_healthy_cluster(cluster: CommandLine) -> None:
     assert [node["swarm"] for node in status["nodes"]] == ["manager"] * 3
 
 
+@pytest.mark.long
 def test_consul_is_switched_off_only_when_stopped_and_returns_with_its_data(
     cluster: CommandLine,
 ) -> None:
@@ -322,6 +323,7 @@ def test_consul_is_switched_off_only_when_stopped_and_returns_with_its_data(
     assert cluster.run("consul", "kv", "get", "test/precious").stdout.strip() == "kept"
 
 
+@pytest.mark.long
 def test_up_completes_a_killed_up_that_adds_nodes(cluster: CommandLine) -> None:
     process = subprocess.Popen(
         [sys.executable, "-m", "provision", "--cluster", cluster.cluster, "up", "--nodes", "5"],
@@ -365,6 +367,7 @@ def test_down_removes_everything(cluster: CommandLine) -> None:
     assert "there is no cluster" in refused.stderr
 
 
+@pytest.mark.long
 def test_consul_is_added_to_a_cluster_without_it_and_a_killed_bootstrap_continues(
     tmp_path: Path,
 ) -> None:

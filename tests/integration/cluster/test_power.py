@@ -12,7 +12,12 @@ from provision.errors import UsageError
 from provision.machines.docker.driver import DockerDriver
 from tests.integration.cluster.conftest import CommandLine
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 IMAGE = "provision/probe:1"
 
@@ -24,7 +29,6 @@ def create_service(cluster: CommandLine, name: str, mount: str) -> None:
     cluster.on(1, f"docker service create -q {options} {IMAGE} sh -c '{script}'")
 
 
-@pytest.mark.long
 def test_stop_refuses_to_lose_an_anonymous_volume(cluster: CommandLine) -> None:
     create_service(cluster, "cache", "dst=/data")
     result = cluster.run("stop", expect=None)
@@ -123,7 +127,6 @@ def test_an_interrupted_restart_for_a_new_size_is_finished(cluster, resize_as_vm
     assert cluster.on(1, "docker node ls --format '{{.Availability}}'").split() == ["Active"] * 3
 
 
-@pytest.mark.long
 def test_vms_restart_one_at_a_time_and_keep_their_data(cluster, resize_as_vms, monkeypatch) -> None:
     home, resize, resized = home_of_db(cluster), DockerDriver.resize, []
     starts = starts_of_db(cluster, home)

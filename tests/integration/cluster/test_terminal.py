@@ -20,15 +20,16 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.software import SOFTWARE
 from tests.terminal import CTRL_C, on_terminal
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1800)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1800),
+]
 
 UP = "up --nodes 3 --cpus 2 --memory 2048"
 RUNNING = r"[\u2800-\u28ff] +"  # the spinner before a phase
 YES_OR_NO = r"\[[yY]/[nN]\]"
-
-
-def long(*values):
-    return pytest.param(*values, marks=pytest.mark.long)
 
 
 @pytest.fixture(scope="module")
@@ -59,11 +60,11 @@ def typed(cluster, command):
     ("command", "step"),
     [
         (UP, "reading the package lists"),
-        long(UP, "installing essential packages"),
-        long(UP, "installing the other packages"),
-        long(UP, "importing the image"),
+        (UP, "installing essential packages"),
+        (UP, "installing the other packages"),
+        (UP, "importing the image"),
         (UP, "Install the packages"),
-        long(UP, "saving the result"),
+        (UP, "saving the result"),
         (UP, f"{RUNNING}Machines"),
         (UP, f"{RUNNING}Docker"),
         (UP, None),

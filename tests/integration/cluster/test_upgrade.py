@@ -26,7 +26,7 @@ from tests.integration.conftest import image_with_docker, print_progress
 from tests.stored import recordings
 from tests.stored.recordings import DATA, KEY, SECRET, STORE_DATA, VALUE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
 CHECKOUT = Path(__file__).parents[3]
 PACKAGES = {"consul_source": "distribution", "docker_source": "distribution"}

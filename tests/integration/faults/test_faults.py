@@ -19,7 +19,7 @@ from tests.soak.kills import KEPT, leftovers, lost_data
 from tests.soak.model import Kill
 from tests.soak.operate import recover
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.long, pytest.mark.timeout(900)]
 
 BROKEN_UNTIL_REPAIRED = {
     "power cut of one machine",
@@ -53,19 +53,6 @@ STATUS_LINES = {
     "Docker Engine stopped": "gets no answer from Docker;",
 }
 
-SLOW = {
-    "address of one machine changed",
-    "two managers cut off from each other",
-    "one machine paused for a minute",
-    "disk full where Consul keeps its data",
-    "read-only file system on one node",
-    "dpkg killed while it configures a package",
-    "package mirror failing and returning",
-    "one host of twenty silent",
-    "module that hangs",
-}
-"""Faults that only `make test-long` causes."""
-
 LOST_MACHINE = "one machine and its data lost"
 
 UP = ("up", "--nodes", "3", "--cpus", "1", "--memory", "1024", "--driver", "docker")
@@ -89,10 +76,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SoakCluster]:
     assert not list(leftovers(cluster))
 
 
-@pytest.mark.parametrize(
-    "name",
-    [pytest.param(name, marks=[pytest.mark.long] * (name in SLOW)) for name in faults.FAULTS],
-)
+@pytest.mark.parametrize("name", faults.FAULTS)
 def test_suggested_commands_repair_the_cluster_after_a_fault(
     cluster: SoakCluster, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

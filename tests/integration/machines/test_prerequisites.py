@@ -17,7 +17,7 @@ from provision.machines.driver import MachineSpec
 from provision.resources import resource
 from tests.integration.conftest import Lab, new_lab, print_progress
 
-pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(300)]
 
 CHECKOUT = resource("pyproject.toml").parent
 FILES = (

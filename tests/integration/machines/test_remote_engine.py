@@ -22,7 +22,12 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import provision
 from tests.software import OPTIONS
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from provision.errors import MachineError
 from provision.machines.docker import node_image
 from provision.machines.docker.engine import Engine
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.long]
 
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 

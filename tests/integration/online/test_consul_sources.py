@@ -24,7 +24,7 @@ from tests.integration.command_line import provision
 from tests.integration.conftest import RealNode, new_lab
 from tests.integration.http_proxy import default_address
 
-pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(600)]
 
 NO_ANSWER = 0
 

@@ -24,7 +24,7 @@ from tests.apt_site import AptSite, apt_site
 from tests.integration.http_proxy import default_address
 from tests.integration.online.conftest import https_server
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
 CONTROL = "Package: consul\nVersion: 1\nArchitecture: all\nMaintainer: x\nDescription: x\n"
 
@@ -122,7 +122,6 @@ def build(
     return build
 
 
-@pytest.mark.long
 def test_nodes_use_an_https_mirror_of_a_private_authority(site, build, tmp_path, monkeypatch):
     authority = new_authority("mirror")
     (tmp_path / "authority.pem").write_text(authority.certificate)
@@ -131,12 +130,10 @@ def test_nodes_use_an_https_mirror_of_a_private_authority(site, build, tmp_path,
         assert f"{url}/mirror/debian" in build("trixie", f"{url}/mirror")
 
 
-@pytest.mark.long
 def test_the_base_images_sources_replace_a_mirror_without_debians_signature(site, build):
     assert f"{site.url}/mirror/debian" in build("trixie", f"{site.url}/unsigned")
 
 
-@pytest.mark.long
 def test_a_host_without_apt_builds_a_dropped_release_from_the_archive(site, build):
     assert f"{site.url}/archive/debian bullseye" in build("bullseye")
 

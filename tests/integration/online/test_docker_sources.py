@@ -25,7 +25,7 @@ from tests.integration.http_proxy import default_address
 from tests.integration.online.docker_packages import docker_packages
 from tests.integration.online.sites import download_sites
 
-pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 SOURCES = "/etc/apt/sources.list.d"
 USERS_KEY = "/etc/apt/keyrings/docker.asc"

@@ -13,7 +13,7 @@ import pytest
 from tests.integration.command_line import changes
 from tests.integration.online.conftest import Online
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 def test_up_installs_from_a_registry_and_the_vendors_releases(online: Online) -> None:

@@ -20,7 +20,7 @@ from tests.integration.conftest import new_lab
 from tests.integration.online.downloads import cached_folder, download
 from tests.integration.transport.conftest import PASSWORD
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.timeout(900)]
 
 SET_UP = f"""
 set -e

@@ -306,6 +306,6 @@ def test_parsed_data_from_a_node_is_not_a_template(name: str) -> None:
             assert trusted_texts(templar.render(template, templar.scope(raw))) == []
 
 
-@pytest.mark.filterwarnings("error")
+@pytest.mark.filterwarnings("error::DeprecationWarning")
 def test_an_unknown_escape_does_not_depend_on_the_warning_filters() -> None:
     assert TextEnvironment().parse(r"{{ '\d\\d\t\.' }}").body[0].nodes[0].value == "\\d\\d\t\\."

@@ -1,6 +1,7 @@
 """Create three nodes with Docker, and run modules on them through the runner's sessions.
 
-Two nodes have Debian's Docker Engine. The third has a recent one with the containerd image store.
+The nodes have Debian's Docker Engine. In `make test-long`, the third has a recent one from Debian
+testing instead, with the containerd image store.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import pytest
 from provision.transport.pool import SessionPool
 from provision.transport.session import Request
 from tests.differential.machine import Machine, node_machine
+from tests.examples import IS_FULL_SIZE
 from tests.integration.conftest import START_DOCKER, image_with_docker
 from tests.integration.online.docker_packages import install_docker
 
@@ -49,12 +51,18 @@ def call() -> Iterator[Call]:
 
 
 @pytest.fixture(scope="session")
-def docker_nodes(node_factory: Callable[..., Sequence[Any]], call: Call) -> Sequence[Any]:
+def docker_nodes(
+    request: pytest.FixtureRequest, node_factory: Callable[..., Sequence[Any]], call: Call
+) -> Sequence[Any]:
     """Create three nodes that run a Docker Engine with its default settings, in no swarm."""
-    nodes = [*node_factory(2, image=image_with_docker()), *node_factory(1)]
+    has_recent = IS_FULL_SIZE or any(
+        item.get_closest_marker("long") for item in request.session.items
+    )
+    image = image_with_docker()
+    nodes = [*node_factory(2, image=image), *node_factory(1, image=None if has_recent else image)]
 
     def start(node: Any) -> dict[str, Any]:
-        if node is nodes[RECENT]:
+        if has_recent and node is nodes[RECENT]:
             install_docker(node.ssh_config, node.name)
             return {}
         return call(node, "shell", cmd=START_DOCKER)
@@ -65,7 +73,11 @@ def docker_nodes(node_factory: Callable[..., Sequence[Any]], call: Call) -> Sequ
     return nodes
 
 
-@pytest.fixture(scope="module", params=[0, RECENT], ids=["old-engine", "recent-engine"])
+@pytest.fixture(
+    scope="module",
+    params=[0, pytest.param(RECENT, marks=pytest.mark.long)],
+    ids=["old-engine", "recent-engine"],
+)
 def docker_node(request: pytest.FixtureRequest, docker_nodes: Sequence[Any]) -> Any:
     """Provide a node with the old Engine, then one with the recent Engine."""
     return docker_nodes[request.param]

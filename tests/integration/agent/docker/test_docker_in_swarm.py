@@ -11,7 +11,7 @@ from tests.waiting import eventually
 from .archives import make_image
 from .swarms import remove_swarm
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.scaled]
 
 IMAGE = "provision-test:1"
 ARCHIVE = "/root/provision-test.tar"

@@ -6,7 +6,7 @@ import pytest
 
 from .swarms import remove_swarm
 
-pytestmark = pytest.mark.node
+pytestmark = [pytest.mark.node, pytest.mark.scaled]
 
 
 @pytest.fixture

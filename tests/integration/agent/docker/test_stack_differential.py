@@ -23,7 +23,7 @@ from tests.differential.stack_settings import REFUSED, compare_settings, setting
 from .conftest import RECENT
 from .swarms import remove_swarm
 
-pytestmark = [pytest.mark.node, pytest.mark.differential]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.differential]
 
 _EXTERNAL_OBJECTS = """
 docker network create --driver overlay outside

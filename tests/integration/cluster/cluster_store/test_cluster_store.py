@@ -16,7 +16,12 @@ from provision.resources import resource
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 PLAYBOOK = str(resource("playbooks", "cluster-store.yml"))
 CLUSTER_STORE_SETTING = "docker_cluster_store: consul://127.0.0.1:8500\n"

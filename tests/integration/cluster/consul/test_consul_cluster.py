@@ -26,7 +26,7 @@ from provision.waiting import attempts
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 def kv(lab: CommandLine, *arguments: str, expect: int = 0) -> str:
@@ -290,7 +290,6 @@ def test_bootstrap_repairs_the_catalog_that_an_earlier_release_restored(
     assert "billing" in services(lab)
 
 
-@pytest.mark.long
 def test_agents_remove_the_services_of_a_killed_verify(
     lab: CommandLine, view: ClusterView, monkeypatch: pytest.MonkeyPatch
 ) -> None:

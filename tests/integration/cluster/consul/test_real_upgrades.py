@@ -14,7 +14,12 @@ from tests.software import CONSUL_PROGRAMS
 
 __test__ = len(CONSUL_PROGRAMS) > 1
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1800)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1800),
+]
 
 
 @pytest.fixture(scope="module")

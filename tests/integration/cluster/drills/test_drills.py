@@ -27,7 +27,7 @@ from tests.soak.plan import parse
 from tests.soak.run import soak
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 
 CHAIN_EXISTS = "iptables -w -n -L PROVISION-DRILL >/dev/null 2>&1"
 TIMER_IS_ACTIVE = "systemctl is-active --quiet provision-drill-undo.timer"
@@ -122,9 +122,9 @@ def database(cluster: CommandLine) -> Iterator[None]:
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param("swarm-leader", marks=pytest.mark.long),
+        "swarm-leader",
         "node-loss",
-        pytest.param("partition", marks=pytest.mark.long),
+        "partition",
     ],
 )
 def test_a_drill_loses_no_writes_and_reports_plausible_times(

@@ -24,7 +24,12 @@ from tests.integration.cluster.networks.lab import LabServer, network_lab
 from tests.integration.command_line import changes
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 FQDN = "WEB_1.Corp.Example"
 LONG_NAME = "a" * 63 + "B"
@@ -251,7 +256,6 @@ def test_node_commands_take_the_name_in_the_cluster(site: Site) -> None:
     assert {row["name"]: row["state"] for row in rows} == {FQDN: "ready", name: "ready"}
 
 
-@pytest.mark.long
 def test_a_new_host_name_is_recorded_without_renaming_the_node(site: Site) -> None:
     set_host_name(site.second, "db-2")
     messages = site.cli.verify("-k", "right_machine", expect=2).values()
@@ -262,14 +266,12 @@ def test_a_new_host_name_is_recorded_without_renaming_the_node(site: Site) -> No
     site.cli.wait_until_healthy()
 
 
-@pytest.mark.long
 def test_the_registry_runs_on_a_node_with_another_host_name(site: Site) -> None:
     site.cli.run("image", "registry", "--node", site.second.address)
     assert data_keepers.writer_node(site.first.run, "registry") == "db-2"
     site.first.run("docker service rm registry")
 
 
-@pytest.mark.long
 def test_removal_finds_the_services_and_the_policy_of_such_a_node(site: Site) -> None:
     name = site.second.address
     data_keepers.create_writer(site.first.run, "shop", "--constraint", "node.hostname==db-2")
@@ -286,7 +288,6 @@ def test_removal_finds_the_services_and_the_policy_of_such_a_node(site: Site) ->
     assert f"agent {name}" not in policies
 
 
-@pytest.mark.long
 def test_packages_are_installed_despite_noexec_and_an_interrupted_dpkg(site: Site) -> None:
     server = site.second
     server.run(

@@ -19,7 +19,12 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 FILL = """
 set -e

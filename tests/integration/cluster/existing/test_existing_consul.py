@@ -23,7 +23,7 @@ from tests.integration.command_line import changes
 from tests.software import CONSUL_PROGRAMS
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 KEY = "aGFuZC1tYWRlLWtleS0xNg=="
 CONFIG = "/etc/consul.d/consul.hcl"

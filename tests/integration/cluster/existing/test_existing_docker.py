@@ -21,7 +21,7 @@ from tests.integration.cluster.existing.servers import (
 )
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 DAEMON_JSON = "/etc/docker/daemon.json"
 DROP_INS = "/etc/systemd/system/docker.service.d"

@@ -20,7 +20,12 @@ from tests.integration.cluster.existing.servers import (
 )
 from tests.ssh_home import ssh_home
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1500)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1500),
+]
 
 SUDO_PASSWORD, LOGIN_PASSWORD, VAULT_PASSWORD = "sudo w0rd 'one'", "login-w0rd", "vault-w0rd"
 VAULT = ("--vault-password-file", "vault.txt")

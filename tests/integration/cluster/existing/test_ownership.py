@@ -26,7 +26,7 @@ from tests.integration.cluster.existing.servers import (
 from tests.software import SOFTWARE
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 FINGERPRINT = (
     "systemctl show --property=InvocationID docker consul; "

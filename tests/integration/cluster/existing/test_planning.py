@@ -17,7 +17,7 @@ from tests.integration.cluster.existing.servers import (
     existing_servers,
 )
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 @dataclass(frozen=True)

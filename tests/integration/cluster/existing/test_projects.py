@@ -16,7 +16,12 @@ from provision.resources import resource
 from tests import forked
 from tests.integration.cluster.existing.servers import PACKAGES, SMALL
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1500)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1500),
+]
 
 EDIT = """
 - name: Leave the project's note

@@ -13,7 +13,7 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 SHRINK = ("up", "--nodes", "1", "--yes", "--timeout", "10")
 

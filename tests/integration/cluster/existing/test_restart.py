@@ -24,7 +24,7 @@ from tests.integration.cluster.existing.servers import (
 )
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.scenario
+pytestmark = [pytest.mark.scenario, pytest.mark.long]
 
 CREATE = "docker service create --detach --no-resolve-image --restart-delay 1s"
 IDLE = f"{IMAGE} sh -c 'trap exit TERM; sleep 1d & wait'"

@@ -32,6 +32,8 @@ from tests.integration.cluster.existing.servers import (
 from tests.ssh_home import SshHome, ssh_home
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.long
+
 OTHER_KEY = ssh_files.public_key_line(ssh_files.new_private_key(), "").strip()
 PORT = 2222
 """The port of a second sshd on each server, with three key types and a host certificate."""

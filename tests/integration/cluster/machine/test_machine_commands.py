@@ -24,7 +24,7 @@ from docker.types import IPAMConfig, IPAMPool
 from tests.integration.cluster.machine.conftest import Cli
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 def test_clusters_have_separate_networks_and_authorities(cli: Cli) -> None:

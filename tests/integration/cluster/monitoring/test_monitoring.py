@@ -24,7 +24,12 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 RULE_TESTS_FOLDER = Path(__file__).parent
 
@@ -136,7 +141,6 @@ def test_only_prometheus_can_read_metrics_and_its_token(lab: CommandLine) -> Non
     assert token not in lab.on(1, "ps -eo args; journalctl --no-pager -u metrics-gate")
 
 
-@pytest.mark.long
 def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     lab.on(2, "systemctl stop consul")
     lab.run("machine", "stop", lab.node(3))
@@ -152,7 +156,6 @@ def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
     assert eventually(lambda: not expected & firing_alerts(lab), timeout=600, interval=3)
 
 
-@pytest.mark.long
 def test_prometheus_moves_to_another_node(lab: CommandLine) -> None:
     lab.run("monitoring", "install", "2", timeout=900)
     assert status(lab)["prometheus"] == lab.node(2)

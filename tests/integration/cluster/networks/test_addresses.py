@@ -14,7 +14,13 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.lab import LabServer, NetworkLab, network_lab
 
-pytestmark = [pytest.mark.node, pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.node,
+    pytest.mark.long,
+    pytest.mark.cluster,
+    pytest.mark.scenario,
+    pytest.mark.timeout(900),
+]
 
 CLUSTER_PORTS = {2376, 2377, 7946, 8300, 8301, 8302, 8501}
 OWN_RULES = (

@@ -22,7 +22,7 @@ from tests.integration.cluster.networks import clients
 from tests.integration.cluster.networks.lab import NetworkLab, network_lab
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,13 @@ from tests.integration.cluster.existing.servers import PACKAGES, command_line
 from tests.integration.cluster.networks.advice import follow_error, follow_findings
 from tests.integration.cluster.networks.lab import LabServer, NetworkLab, network_lab
 
-pytestmark = [pytest.mark.node, pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.node,
+    pytest.mark.long,
+    pytest.mark.cluster,
+    pytest.mark.scenario,
+    pytest.mark.timeout(900),
+]
 
 STACK = f"""
 services:

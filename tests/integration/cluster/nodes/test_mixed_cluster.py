@@ -18,7 +18,12 @@ from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(2400)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(2400),
+]
 
 # The service exits on SIGTERM, so that a stopping Engine does not wait for it.
 _SERVICE = """
@@ -179,7 +184,6 @@ def test_a_lost_quorum_is_recovered_only_after_confirmation(cluster: CommandLine
     assert f"removed from the swarm: {cluster.node(2)}, {cluster.node(3)}" in output
 
 
-@pytest.mark.long
 def test_a_returning_manager_of_an_old_swarm_must_be_recovered(cluster: CommandLine) -> None:
     cluster.run("machine", "start", cluster.node(3))
     refused = cluster.run("bootstrap", "swarm", expect=2, timeout=900)
@@ -192,7 +196,6 @@ def test_a_returning_manager_of_an_old_swarm_must_be_recovered(cluster: CommandL
     wait_for_service(cluster, 1)
 
 
-@pytest.mark.long
 def test_a_backup_is_restored_on_another_node(cluster: CommandLine) -> None:
     password, file = cluster.folder / "password", cluster.folder / "kept.backup"
     for number in (1, 2, 3):

@@ -20,7 +20,7 @@ from provision.access.consul_tokens import ConsulTokens
 from tests.integration.cluster.sharing.conftest import SharedCluster, Workspace
 from tests.integration.command_line import changes
 
-pytestmark = [pytest.mark.node, pytest.mark.scenario, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(1800)]
 
 
 def dockerd_process_id(workspace: Workspace, node: str) -> str:

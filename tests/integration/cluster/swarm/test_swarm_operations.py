@@ -25,7 +25,12 @@ from provision.agent import kernel
 from tests.integration.cluster.conftest import CommandLine
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(1200)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(1200),
+]
 
 OPTIONS = "--endpoint-mode dnsrr --no-resolve-image --stop-grace-period=1s --network services"
 """Options that let a service run without IPVS in the kernel and without a registry."""
@@ -353,7 +358,6 @@ def test_up_completes_a_killed_removal_of_a_node(lab: CommandLine) -> None:
     )
 
 
-@pytest.mark.long
 def test_a_replaced_manager_keeps_its_name_role_and_labels(
     lab: CommandLine,
 ) -> None:

@@ -28,7 +28,7 @@ from tests.waiting import eventually
 
 from .hammer import Hammer, get
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
 STACK = """
 version: "3.8"
@@ -307,7 +307,6 @@ def test_a_rebuild_is_deployed_and_rolled_back(lab: CommandLine, tmp_path: Path)
     lab.run("deploy", "rm", "--yes", "built")
 
 
-@pytest.mark.long
 def test_an_image_pushed_under_the_same_tag_is_deployed_and_rolled_back(
     lab: CommandLine, tmp_path: Path
 ) -> None:

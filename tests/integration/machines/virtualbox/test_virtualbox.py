@@ -23,7 +23,12 @@ from provision.resources import resource
 
 from .installation import host
 
-pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.timeout(2400)]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.long,
+    pytest.mark.scenario,
+    pytest.mark.timeout(2400),
+]
 
 NODE = "swarm-node-1"
 UP = ("up", "--nodes", "1", "--cpus", "1", "--memory", "1G", "--no-install")
@@ -117,7 +122,6 @@ def kill_up_during(virtualbox, command):
         group_file.unlink()
 
 
-@pytest.mark.long
 def test_up_boots_debians_image_after_it_was_killed_during_each_copy_of_the_disk(virtualbox):
     virtualbox.publish_image()
     for command in ("clonemedium .*qcow2", "export ", "import .*--vmname", "clonemedium .*vmdk"):
@@ -128,7 +132,6 @@ def test_up_boots_debians_image_after_it_was_killed_during_each_copy_of_the_disk
     assert virtualbox.machines() == [NODE]
 
 
-@pytest.mark.long
 def test_the_machine_has_its_name_address_disk_and_only_the_clusters_key(virtualbox):
     address = virtualbox.provision("machine", "ip", NODE).strip()
     script = "hostname; hostname -I; df --output=size -BG /; cat /home/*/.ssh/authorized_keys"
@@ -141,7 +144,6 @@ def test_the_machine_has_its_name_address_disk_and_only_the_clusters_key(virtual
     assert keys == [json.loads(shape.read_text())["public_key"]]
 
 
-@pytest.mark.long
 def test_up_restarts_the_machine_with_a_new_size(virtualbox):
     virtualbox.provision("ssh", NODE, "echo precious > /srv/data")
     virtualbox.provision("up", "--cpus", "2", "--memory", "1536", "--no-install")
@@ -152,7 +154,6 @@ def test_up_restarts_the_machine_with_a_new_size(virtualbox):
     assert int(kib) > 1 << 20
 
 
-@pytest.mark.long
 def test_down_removes_machines_disks_and_networks(virtualbox):
     virtualbox.provision("down", "--yes")
     for kind in ("vms", "hdds", "hostonlyifs"):

@@ -32,7 +32,7 @@ from provision.transport.dask.scheduler import Scheduler, dask_sessions
 from provision.transport.session import Sessions
 from tests.integration.transport.dask.conftest import DaskCluster, start_cluster
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.node, pytest.mark.long, pytest.mark.timeout(300)]
 
 PLAYBOOK = """
 - hosts: all
