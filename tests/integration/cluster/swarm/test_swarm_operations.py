@@ -235,18 +235,16 @@ def test_unlock_unlocks_restarted_managers(lab: CommandLine) -> None:
 
 
 WRONG_KEYS = """
-for attempt in $(seq 100); do
-    curl -s --unix-socket /run/docker.sock -H 'Content-Type: application/json' \\
-        -d '{"UnlockKey": "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}' \\
-        'http://docker/swarm/unlock?[1-20]' >/dev/null
-done
+curl -s --unix-socket /run/docker.sock -H 'Content-Type: application/json' \\
+    -d '{"UnlockKey": "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}' \\
+    'http://docker/swarm/unlock?[1-40]'
 """
 """Each attempt runs the race that `has_lost_networks` describes, and one loss is enough."""
 
 
 def test_unlock_repairs_a_manager_that_has_lost_its_overlay_networks(lab: CommandLine) -> None:
     lab.run("swarm", "autolock", "on")
-    for _ in range(5):
+    for _ in range(20):
         lab.on(3, f"systemctl reset-failed docker; systemctl restart docker; {WRONG_KEYS}")
         if "regain overlay networks" in lab.run("swarm", "unlock").stdout:
             break
