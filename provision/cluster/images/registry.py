@@ -54,7 +54,11 @@ class Registry:
 
     def name(self, image: str) -> str:
         """Return the name of an image in this registry."""
-        return image if image.startswith(f"{self.address}/") else f"{self.address}/{image}"
+        if image.startswith(f"{self.address}/"):
+            return image
+        # Another registry's port becomes part of the path, which cannot contain a colon.
+        folders, slash, last = image.rpartition("/")
+        return f"{self.address}/{folders.replace(':', '-')}{slash}{last}"
 
 
 def registry_of(cluster: Cluster) -> Registry:
