@@ -41,11 +41,13 @@ case $command in
     done
     # This report exists once the first run has passed, which was all that jobs up to 0.3.0 asked.
     if [ "$status" -ne 0 ] && [ -e reports/idempotence.xml ]; then
-      echo "note: to run the playbook once and without your tests, as releases before 0.4.0 did, set:" >&2
+      options=--no-idempotence
+      [ "$status" -eq 3 ] || options="$options --no-tests"
+      echo "note: releases before 0.4.0 ran the playbook once, and none of your tests; to pass as with them, set:" >&2
       if [ -n "${GITHUB_ACTION_PATH:-}" ]; then
-        echo "  test: --no-idempotence --no-tests" >&2
+        echo "  test: $options" >&2
       else
-        echo "  PROVISION_TEST='--no-idempotence --no-tests'" >&2
+        echo "  PROVISION_TEST='$options'" >&2
       fi
     fi
     exit "$status"

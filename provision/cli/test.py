@@ -130,7 +130,7 @@ def command(
         )
 
     if not (test_paths or no_tests):
-        notes.append("tests/ has no tests for nodes; add a file such as tests/test_web.py")
+        notes.append("there are no tests for nodes; add a file such as tests/test_web.py")
     selection: AbstractContextManager[Settings]
     if on is None:
         inputs.refuse_other_machines(given, playing, creating)

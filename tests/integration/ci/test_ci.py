@@ -119,7 +119,7 @@ def test_job_fails_for_a_playbook_that_is_not_idempotent_and_for_a_failing_test(
     test = f"{job.source}/ci/provision.sh test -e program=true again.yml"
     (job.folder / "again.yml").write_text("- {hosts: all, tasks: [command: '{{ program }}']}\n")
     job.run(f"{test} 2>errors", {"PROVISION_TEST": "--plain"}, expect=3)
-    assert "--no-idempotence --no-tests" in (job.folder / "errors").read_text().splitlines()[-1]
+    assert "--no-idempotence" in (job.folder / "errors").read_text().splitlines()[-1]
     (problem,) = json.loads((job.folder / "reports" / "code-quality.json").read_text())
     assert problem["location"] == {"path": "again.yml", "lines": {"begin": 1}}
     (job.folder / "tests").mkdir()
