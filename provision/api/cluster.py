@@ -186,7 +186,13 @@ class Cluster:
 def as_json(variables: Mapping[str, Any] | None) -> str:
     """Return variables as JSON, with paths as text. Raises UsageError for other objects."""
     try:
-        return json.dumps(dict(variables or {}), default=os.fspath, ensure_ascii=False)
+        mapping = dict(variables or {})
+    except (TypeError, ValueError):
+        raise UsageError(
+            f"variables cannot be of type {type(variables).__name__}", hint="pass a dictionary"
+        ) from None
+    try:
+        return json.dumps(mapping, default=os.fspath, ensure_ascii=False)
     except (TypeError, ValueError) as error:
         raise UsageError(
             f"the variables cannot be converted to JSON: {error}",

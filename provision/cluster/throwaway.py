@@ -155,7 +155,7 @@ def declare(file: ProjectFile, options: Mapping[str, Any]) -> tuple[ProjectFile,
 
     shape["nodes"] = options.get("nodes") or shape.get("nodes") or DEFAULT_NODES
     if shape.get("managers", 0) > shape["nodes"]:
-        del shape["managers"]
+        shape.pop("managers", None)
     if options.get("release") or options.get("image"):
         shape = {key: value for key, value in shape.items() if key not in ("release", "image")}
     declaration = replace(

@@ -25,6 +25,7 @@ def test_values_of_the_command_line_are_converted():
     [
         {"nodes": 1.5},
         {"nodes": 0},
+        {"nodes": -1},
         {"managers": "many"},
         {"cpus": [2]},
         {"memory": "much"},
