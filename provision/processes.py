@@ -59,6 +59,7 @@ class _Watchdog:
             env={"PATH": f"{os.defpath}:{os.environ.get('PATH', '')}"},
             start_new_session=True,
         )
+        self.process.returncode = 0  # It has to outlive this process, so Python must not warn.
         os.close(reading)
 
     def update(self) -> None:

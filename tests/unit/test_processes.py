@@ -65,3 +65,9 @@ def test_the_pipe_lookup_reads_standard_input(tmp_path):
     command = [sys.executable, "-m", "provision", "run", "all", "-i", "localhost,"]
     command += ["-m", "debug", "-a", "msg={{ lookup('pipe', 'cat') }}"]
     assert b"piped text" in subprocess.check_output(command, input=b"piped text", cwd=tmp_path)
+
+
+def test_the_watchdog_causes_no_warning_at_the_exit():
+    python, option, code = parent("true", mode="background")
+    command = [python, "-W", "error", option, f"{code}; vars(processes).update(_watchdog=None)"]
+    assert subprocess.run(command, capture_output=True, text=True, check=True).stderr == ""
