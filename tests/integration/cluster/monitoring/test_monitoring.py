@@ -93,9 +93,13 @@ def test_every_target_is_up(lab: CommandLine) -> None:
         lab.node(number): {"node": "", "docker": "", "consul": ""} for number in (1, 2, 3)
     }
     assert len(query(lab, "provision_certificate_not_after_seconds > time()")) == 3 * 5
-    assert [
-        entry["value"][1] for entry in query(lab, 'max(swarm_manager_nodes{state="ready"})')
-    ] == ["3"]
+    # The latest sample may be from the election that follows the restart of the leader.
+    eventually(
+        lambda: query(lab, 'max(swarm_manager_nodes{state="ready"})'),
+        "all nodes count as ready",
+        accept=lambda series: [entry["value"][1] for entry in series] == ["3"],
+        interval=3,
+    )
     services = json.loads(
         lab.on(2, "curl -s http://127.0.0.1:8500/v1/catalog/service/node-metrics")
     )
