@@ -172,7 +172,8 @@ def warn_of_unquoted(mapping: Optional[Mapping[str, Any]], param: str) -> None:
     for key in unquoted_keys(mapping):
         warn(
             f"{param}: the value of '{key}' is converted, because Docker stores only text, and "
-            "Ansible may refuse it; put the value in quotes, or add `| string` to its template"
+            "Ansible may refuse it; write it in quotes exactly as `docker inspect` shows it, "
+            "because another spelling counts as a change"
         )
 
 

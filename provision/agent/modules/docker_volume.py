@@ -69,7 +69,8 @@ def _refuse_guess(task: ModuleTask, param: str, stored: Dict[str, str]) -> None:
         if stored.get(str(key)) != str(task.args[param][key]):
             raise task.fail(
                 f"{param}: the volume would be recreated for the value of '{key}', but Docker "
-                "stores only text; put the value in quotes, or add `| string` to its template"
+                "stores only text; to keep its data, write the value in quotes exactly as "
+                "`docker volume inspect` shows it, or omit it"
             )
 
 
