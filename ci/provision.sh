@@ -43,7 +43,7 @@ case $command in
     if [ "$status" -ne 0 ] && [ -e reports/idempotence.xml ]; then
       options=--no-idempotence
       [ "$status" -eq 3 ] || options="$options --no-tests"
-      echo "note: releases before 0.4.0 ran the playbook once, and none of your tests; to pass as with them, set:" >&2
+      echo "note: releases before 0.4.0 did not run the stage that failed; to skip it, set:" >&2
       if [ -n "${GITHUB_ACTION_PATH:-}" ]; then
         echo "  test: $options" >&2
       else
