@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 
 _FIXTURES = frozenset({"host", "cluster", "checks", "plan", "ahead", "_testinfra_host"})
@@ -15,10 +16,11 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def is_for_nodes(file: Path, folder: Path) -> bool:
-    """Return whether a test file uses nodes, by itself or through fixtures below ``folder``."""
+    """Return whether a test file uses nodes, by itself or through files below ``folder``."""
     conftests = [path / "conftest.py" for path in file.parents if path.is_relative_to(folder)]
     try:
-        trees = [ast.parse(path.read_bytes()) for path in (file, *filter(Path.exists, conftests))]
+        own = _with_helpers([file], folder)
+        trees = [*own, *_with_helpers([path for path in conftests if path.exists()], folder)]
     except (SyntaxError, ValueError, OSError):
         return True  # pytest reports the mistake. Skipping the file would let the test pass.
     fixtures = {
@@ -36,9 +38,34 @@ def is_for_nodes(file: Path, folder: Path) -> bool:
             for name in _requested(function)
         )
 
-    tests = [function for function in _functions(trees[0]) if function.name.startswith("test")]
+    tests = [f for tree in own for f in _functions(tree) if f.name.startswith("test")]
     automatic = [function for function in fixtures.values() if "autouse" in _decorators(function)]
-    return _calls_provision(trees[0]) or any(map(needs_nodes, [*tests, *automatic]))
+    return any(map(_calls_provision, own)) or any(map(needs_nodes, [*tests, *automatic]))
+
+
+def _with_helpers(files: list[Path], folder: Path) -> list[ast.Module]:
+    """Parse files, and the modules of the project that they import."""
+    trees = []
+    for file in files:  # The list grows.
+        trees.append(ast.parse(file.read_bytes()))
+        roots = [path for path in file.parents if path.is_relative_to(folder.parent)]
+        for root, name, suffix in product(roots, _imported(trees[-1]), (".py", "/__init__.py")):
+            path = root / (name.strip(".").replace(".", "/") + suffix)
+            if path not in files and path.is_file():
+                files.append(path)
+    return trees
+
+
+def _imported(tree: ast.AST) -> Iterator[str]:
+    for node in ast.walk(tree):
+        match node:
+            case ast.Import(names=names):
+                yield from (alias.name for alias in names)
+            case ast.ImportFrom(module=module, names=names):
+                yield module or "__init__"
+                yield from (f"{module or ''}.{alias.name}" for alias in names)
+            case ast.Assign(targets=[ast.Name(id="pytest_plugins")], value=value):
+                yield from re.findall(r"\w[\w.]*", ast.unparse(value))
 
 
 def _functions(tree: ast.AST) -> Iterator[_Function]:

@@ -103,6 +103,10 @@ def plan(): ...
         ("import testinfra.utils", True),
         ("def test_it(): run(['provision', 'status'])", True),
         ("def test_it(host", True),
+        ("from helpers import log\ndef test_it(log): ...", True),
+        ("pytest_plugins = ['tests.helpers']\ndef test_it(log): ...", True),
+        ("from . import base\nclass TestWeb(base.Base): ...", True),
+        ("import helpers\ndef test_it(): ...", False),
         ("import shop\ndef test_it(tmp_path): ...", False),
         ("'provision is not used here'\ndef connect(host): ...", False),
         ("def test_it(plan): ...", False),
@@ -114,6 +118,8 @@ def test_only_tests_for_nodes_are_collected(tmp_path, monkeypatch, text, is_sele
     Path("tests").mkdir()
     Path("tests/conftest.py").write_text(CONFTEST)
     Path("tests/test_web.py").write_text("def test_it(host): ...")
+    Path("tests/helpers.py").write_text("import helpers\n@pytest.fixture\ndef log(host): ...")
+    Path("tests/base.py").write_text("class Base:\n def test_it(self, host): ...")
     Path("tests/test_other.py").write_text(text)
     notes = []
     expected = "tests" if is_selected else "tests/test_web.py"
