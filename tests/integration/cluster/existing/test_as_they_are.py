@@ -246,6 +246,8 @@ def test_consul_is_found_outside_the_path_of_the_login(site: Site) -> None:
         assert FQDN in site.cli.run("consul", "members").stdout
         site.cli.run("consul", "backup", "consul.snap")
         site.cli.run("status")
+    # The program's file is now newer than its process, so the agent restarts.
+    assert changes(site.cli.run("bootstrap", "consul").stdout) == 1
 
 
 def test_node_commands_take_the_name_in_the_cluster(site: Site) -> None:
