@@ -30,12 +30,12 @@ from common.measure import Measurements
 from common.results import save
 from common.timings import Timings
 
-from provision.cluster.bootstrap import bootstrap
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.commands.verify import verify
 from provision.cluster.down import down
 from provision.cluster.images.bake import bake
 from provision.cluster.up import up
-from provision.cluster.verify import verify
 from provision.machines.baked_image import remove
 from provision.machines.docker.engine import Engine
 from provision.resources import resource

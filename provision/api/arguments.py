@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-from provision.cluster import sizes
+from provision.cluster.model import sizes
 from provision.errors import UsageError
 
 

@@ -13,7 +13,7 @@ import tempfile
 from dataclasses import dataclass, field
 
 from provision import processes
-from provision.cluster.workspace import VARIABLE
+from provision.cluster.project.workspace import VARIABLE
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
 

@@ -13,11 +13,11 @@ from typing import Any
 from provision.api import arguments
 from provision.api.cluster import Cluster, as_json
 from provision.cluster.cluster import Cluster as StoredCluster
-from provision.cluster.project_file import ProjectFile, read_project_file
-from provision.cluster.request import ClusterRequest
-from provision.cluster.throwaway import declare, throwaway
+from provision.cluster.commands.throwaway import declare, throwaway
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.project.project_file import ProjectFile, read_project_file
+from provision.cluster.project.workspace import workspace
 from provision.cluster.up import up
-from provision.cluster.workspace import workspace
 from provision.errors import UsageError
 from provision.machines.driver import ClusterSpec
 from provision.machines.registry import get_driver

@@ -295,7 +295,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     NAME still knows Consul's secrets, unless you replace them with --rotate. After a rotation,
     everybody else who has access needs a new export.
     """
-    from provision.cluster.grants import Grants
+    from provision.cluster.credentials.grants import Grants
     from provision.cluster.sharing.access import revoke
 
     has_secrets = open_cluster(ctx).consul is not None
@@ -340,7 +340,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
 @click.pass_context
 def grants_(ctx: click.Context, /) -> None:
     """List who has access to the cluster."""
-    from provision.cluster.grants import Grants
+    from provision.cluster.credentials.grants import Grants
     from provision.cluster.sharing import ssh_keys
 
     cluster = open_cluster(ctx)

@@ -31,7 +31,7 @@ def add_users_inventories(inventory: Inventory) -> None:
 def _complete(inventory: Inventory, workspace: Path, name: str) -> None:
     from provision.cluster.cluster import Cluster
     from provision.cluster.inventories import merged
-    from provision.cluster.inventory_file import renew_connections
+    from provision.cluster.model.inventory_file import renew_connections
 
     try:
         cluster = Cluster.open(workspace, name)

@@ -30,7 +30,7 @@ close_option = click.option(
 
 def close_tunnels(clusters: Sequence[Cluster], node: str | None, port: int) -> None:
     """Close background tunnels. Report on stderr, because a shell evaluates the output."""
-    from provision.cluster import tunnels
+    from provision.cluster.connections import tunnels
 
     closed = [name for cluster in clusters for name in tunnels.close(cluster.store, node, port)]
     lines = [f"closed the tunnel to {name}" for name in closed]
@@ -300,7 +300,7 @@ def certificates(folder: Path, sources: tuple[str, ...]) -> None:
     set consul_tls_files to FOLDER. Valid certificates are kept. The certificate authority's key
     stays on this machine.
     """
-    from provision.cluster.consul_tls import issue_for_inventory
+    from provision.cluster.credentials.consul_tls import issue_for_inventory
 
     issued = issue_for_inventory(folder, sources)
     click.echo(f"issued for: {', '.join(issued)}" if issued else "all certificates are valid")

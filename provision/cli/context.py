@@ -19,8 +19,8 @@ from provision.errors import ProvisionError
 from provision.terminal import clean
 
 if TYPE_CHECKING:
-    from provision.cluster.machine_lookup import ClusterMachine
-    from provision.cluster.project_file import ProjectFile
+    from provision.cluster.connections.machine_lookup import ClusterMachine
+    from provision.cluster.project.project_file import ProjectFile
     from provision.report.record import CommandRecord
     from provision.runner.events import Subscriber
 
@@ -78,7 +78,7 @@ class Settings:
         Raises:
             UsageError: the folder is not trusted.
         """
-        from provision.cluster.workspace import own_workspace, workspace
+        from provision.cluster.project.workspace import own_workspace, workspace
 
         if self.named is None and self.default == DEFAULT_CLUSTER:
             return workspace()
@@ -103,7 +103,7 @@ class Settings:
     @cached_property
     def file(self) -> ProjectFile:
         """Return the current folder's provision.yaml, whichever cluster it declares."""
-        from provision.cluster.project_file import read_project_file
+        from provision.cluster.project.project_file import read_project_file
 
         file = read_project_file(Path.cwd())
         for warning in file.warnings:
@@ -113,14 +113,14 @@ class Settings:
     @cached_property
     def default(self) -> str:
         """Return the name of the cluster that commands use without --cluster."""
-        from provision.cluster.workspace import selected_cluster
+        from provision.cluster.project.workspace import selected_cluster
 
         return self.file.name or selected_cluster() or DEFAULT_CLUSTER
 
     @property
     def is_selected(self) -> bool:
         """Return whether --cluster, PROVISION_CLUSTER or `provision use` names the cluster."""
-        from provision.cluster.workspace import selected_cluster
+        from provision.cluster.project.workspace import selected_cluster
 
         return self.named is not None or (self.file.name is None and bool(selected_cluster()))
 
@@ -157,7 +157,7 @@ def settings(ctx: click.Context) -> Settings:
 
 def complete_clusters(ctx: click.Context, parameter: click.Parameter, start: str) -> list[str]:
     """Return the cluster names that begin with ``start``, for shell completion."""
-    from provision.cluster.workspace import workspaces
+    from provision.cluster.project.workspace import workspaces
     from provision.machines.store import ClusterStore
 
     names = {name for folder in workspaces() for name in ClusterStore.names(folder)}
@@ -169,7 +169,7 @@ def complete_nodes(ctx: click.Context, parameter: click.Parameter, start: str) -
 
     Without --cluster, this includes the nodes of all clusters.
     """
-    from provision.cluster.machine_lookup import all_machines
+    from provision.cluster.connections.machine_lookup import all_machines
 
     try:
         machines = all_machines(settings(ctx).workspace, settings(ctx).named)

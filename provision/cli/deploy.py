@@ -227,7 +227,7 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     Their services, networks, secrets, and configs are removed. Volumes are kept.
     """
-    from provision.cluster.engines import manager_of
+    from provision.cluster.connections.engines import manager_of
     from provision.cluster.workloads.stacks import remove
 
     if not all(stacks):

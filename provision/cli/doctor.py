@@ -19,7 +19,7 @@ def command(ctx: click.Context, /) -> int:
     is a cluster, this also checks the kernels of its nodes. The exit code is 1 if no driver can
     create machines.
     """
-    from provision.cluster import preflight
+    from provision.cluster.survey import preflight
     from provision.machines.host import examine
 
     checks = [*examine(), *preflight.checks(settings(ctx).workspace, settings(ctx).cluster)]

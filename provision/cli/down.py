@@ -31,7 +31,7 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     """
     from provision.cluster.cluster import NoSuchCluster
     from provision.cluster.down import down
-    from provision.cluster.workspace import select_cluster, selected_cluster
+    from provision.cluster.project.workspace import select_cluster, selected_cluster
     from provision.machines.store import ClusterStore
 
     settings(ctx).refuse_loss()

@@ -15,7 +15,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
-    from provision.cluster.declaration import DeclaredNode
+    from provision.cluster.model.declaration import DeclaredNode
 
 _DEFAULT_SETTINGS = {"nodes": 3, "cpus": 2, "memory": 2048}
 
@@ -75,7 +75,7 @@ def command(ctx: click.Context, /, name: str | None, kinds: tuple[str, ...], joi
     `init` looks for a cluster with the name of the folder, then for the current cluster. If neither
     exists, it declares a new cluster with the name of the folder. Existing files are never changed.
     """
-    from provision.cluster.project_file import FILE, SCHEMA
+    from provision.cluster.project.project_file import FILE, SCHEMA
     from provision.resources import resource
 
     copies = {path: source for kind in kinds for path, source in _FILES[kind].items()}
@@ -129,7 +129,7 @@ def _server_text(node: DeclaredNode) -> str | None:
 def _settle_project(options: Settings, cluster: Cluster, *, join: bool, is_named: bool) -> None:
     """Add the current folder to the projects of another project's cluster, or warn."""
     from provision.cli.other_project import OtherProject
-    from provision.cluster.project_folders import is_declared, record
+    from provision.cluster.project.project_folders import is_declared, record
 
     other = OtherProject.of(cluster.store)
     if other is None:
@@ -160,7 +160,7 @@ def _write(path: str, text: str) -> None:
 def _existing_cluster(name: str) -> Cluster | None:
     """Return the cluster that commands would use if provision.yaml contained this name, or None."""
     from provision.cluster.cluster import Cluster, NoSuchCluster
-    from provision.cluster.workspace import workspace
+    from provision.cluster.project.workspace import workspace
 
     try:
         return Cluster.open(workspace(None if name == DEFAULT_CLUSTER else name), name)
@@ -188,8 +188,8 @@ def _settings_of(cluster: Cluster) -> Mapping[str, Any]:
 
     Machines that provision.yaml cannot describe are omitted. `up` keeps those machines.
     """
-    from provision.cluster.project_file import stored_variables
-    from provision.cluster.request import default_managers
+    from provision.cluster.model.request import default_managers
+    from provision.cluster.project.project_file import stored_variables
     from provision.machines.registry import effective_options
     from provision.machines.releases import is_codename
 

@@ -17,8 +17,8 @@ def command(ctx: click.Context, /) -> None:
     Commands without --cluster use the cluster that is marked with *.
     """
     from provision.cluster.cluster import Cluster
-    from provision.cluster.status import node_rows
-    from provision.cluster.workspace import workspaces
+    from provision.cluster.commands.status import node_rows
+    from provision.cluster.project.workspace import workspaces
     from provision.machines.store import ClusterStore
 
     current = (settings(ctx).workspace, settings(ctx).cluster)

@@ -38,7 +38,7 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     The first installation restarts Docker, one node at a time. Run this command again after you
     add or remove nodes.
     """
-    from provision.cluster.monitoring import install as install_prometheus
+    from provision.cluster.commands.monitoring import install as install_prometheus
     from provision.cluster.operation import Operation
 
     with open_operation(ctx, Operation) as operation:
@@ -64,7 +64,7 @@ def status(ctx: click.Context, /, as_json: bool) -> int:
 
     The exit code is 2 if a target is down or an alert is firing. Pending alerts do not count.
     """
-    from provision.cluster.monitoring import monitoring_status
+    from provision.cluster.commands.monitoring import monitoring_status
     from provision.verify.checks.monitoring import jobs_of
 
     state = monitoring_status(settings(ctx).workspace, settings(ctx).cluster)
@@ -112,8 +112,8 @@ def _target_state(error: str | None) -> str:
 @click.pass_context
 def ui(ctx: click.Context, /, port: int | None) -> None:
     """Open a tunnel to Prometheus's web interface."""
+    from provision.cluster.commands.monitoring import prometheus_of
     from provision.cluster.consul.access import tunnel
-    from provision.cluster.monitoring import prometheus_of
     from provision.verify.checks.monitoring import PORT
 
     cluster = open_cluster(ctx)

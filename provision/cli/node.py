@@ -237,7 +237,7 @@ def replace(
     If this command is interrupted, run it again to continue.
     """
     from provision.cli.console import open_output
-    from provision.cluster.replace import replace
+    from provision.cluster.commands.replace import replace
 
     settings(ctx).refuse_loss()
     with open_output(ctx) as output:

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Protocol
 
 import click
 
-from provision.cluster import project_folders
-from provision.cluster.project_file import FILE, ProjectFile, stored_variables
-from provision.cluster.project_roles import copies_in
-from provision.cluster.workspace import VARIABLE, own_workspace, workspace
+from provision.cluster.project import project_folders
+from provision.cluster.project.project_file import FILE, ProjectFile, stored_variables
+from provision.cluster.project.project_roles import copies_in
+from provision.cluster.project.workspace import VARIABLE, own_workspace, workspace
 from provision.errors import UsageError
 from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
 
 if TYPE_CHECKING:
-    from provision.cluster.machine_lookup import ClusterMachine
+    from provision.cluster.connections.machine_lookup import ClusterMachine
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
 """The remembered settings that can change without removing a node."""

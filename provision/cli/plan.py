@@ -17,8 +17,8 @@ from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.plan import Plan
-    from provision.cluster.request import ClusterRequest
+    from provision.cluster.model.request import ClusterRequest
+    from provision.cluster.planning.plan import Plan
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -102,7 +102,7 @@ def command(
     the volumes, containers and services that would stop, move or be deleted. Nothing changes, so
     --yes, --delete-volumes and --timeout have no effect.
     """
-    from provision.cluster.plan import plan
+    from provision.cluster.planning.plan import plan
 
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)

@@ -206,7 +206,7 @@ def command(
         return 0
     values.update(password=given.password, become_password=given.become_password)
     values.update(passwords(values))
-    from provision.cluster.workspace import pending_handlers_file
+    from provision.cluster.project.workspace import pending_handlers_file
     from provision.transport.pool import SessionPool
 
     values["verbosity"] = common.verbosity

@@ -23,7 +23,7 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
     A cluster with existing servers is refused, because provision cannot switch them on again.
     """
     from provision.cli.console import open_output
-    from provision.cluster import power
+    from provision.cluster.commands import power
 
     name = settings(ctx).cluster
     with open_output(ctx) as output:
@@ -56,7 +56,7 @@ def start(ctx: click.Context, /, timeout: int) -> None:
     bootstrap` has not formed yet. Existing servers must be switched on already.
     """
     from provision.cli.console import open_output
-    from provision.cluster import power
+    from provision.cluster.commands import power
 
     name = settings(ctx).cluster
     with open_output(ctx) as output:

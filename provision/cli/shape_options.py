@@ -8,19 +8,19 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from provision.cluster import sizes
+from provision.cluster.model import sizes
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
-    from provision.cluster.project_file import ProjectFile
-    from provision.cluster.request import ClusterRequest
+    from provision.cluster.model.request import ClusterRequest
+    from provision.cluster.project.project_file import ProjectFile
     from provision.machines.store import ClusterStore
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 class _Size(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
-    """A size that a function of ``provision.cluster.sizes`` reads."""
+    """A size that a function of ``provision.cluster.model.sizes`` reads."""
 
     def __init__(self, name: str, read: Callable[[object], float]) -> None:
         self.name, self._read = name, read
@@ -130,7 +130,7 @@ def request_from(
     options: Mapping[str, Any], project: ProjectFile, store: ClusterStore | None = None
 ) -> ClusterRequest:
     """Return the request that the options make. Missing values come from provision.yaml."""
-    from provision.cluster.request import ClusterRequest
+    from provision.cluster.model.request import ClusterRequest
     from provision.cluster.servers import read_servers
 
     values = {**project.shape, **{key: v for key, v in options.items() if v is not None}}

@@ -18,7 +18,7 @@ from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
     from provision.cli.context import Settings
-    from provision.cluster.status import Status
+    from provision.cluster.commands.status import Status
     from provision.verify.checks.published import Service
 
 _REFRESH_INTERVAL = 2.0
@@ -38,7 +38,7 @@ def command(ctx: click.Context, /, as_json: bool, watch: bool) -> int:
     line shows that command. -v lists all nodes and all checks, including those that fail because a
     node is stopped or new.
     """
-    from provision.cluster.status import status
+    from provision.cluster.commands.status import status
 
     exit_code = 0
     try:
@@ -112,7 +112,7 @@ def _show_checks(status: Status, options: Settings) -> None:
 
     With -v, also show checks that passed, and findings caused by node faults.
     """
-    from provision.cluster.status import Explanations
+    from provision.cluster.commands.status import Explanations
 
     explanations = Explanations(status.nodes)
     fail_mark = click.style("FAIL", fg="red")

@@ -163,7 +163,7 @@ def command(
 @contextmanager
 def _kept_cluster(common: Settings) -> Iterator[Settings]:
     """Select a cluster that stays, even if it was the throwaway cluster of a killed test."""
-    from provision.cluster.throwaway import end_lease
+    from provision.cluster.commands.throwaway import end_lease
     from provision.machines.store import ClusterStore
 
     end_lease(ClusterStore(common.workspace, common.cluster))
@@ -175,8 +175,8 @@ def _throwaway_cluster(
     given: Settings, up_options: Mapping[str, Any], notes: list[str], *, keep_on_failure: bool
 ) -> Iterator[Settings]:
     """Select and declare a new cluster for the block. Add the settings it omits to ``notes``."""
-    from provision.cluster.throwaway import declare, throwaway
-    from provision.cluster.workspace import workspace
+    from provision.cluster.commands.throwaway import declare, throwaway
+    from provision.cluster.project.workspace import workspace
 
     project, omissions = declare(given.file, up_options)
     notes += omissions

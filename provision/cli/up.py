@@ -15,7 +15,7 @@ from provision.cli.plan import show, up_arguments, up_options
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.plan import Plan
+    from provision.cluster.planning.plan import Plan
     from provision.cluster.up import Up
 
 

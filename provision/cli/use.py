@@ -20,8 +20,8 @@ def command(ctx: click.Context, /, name: str | None) -> None:
     the current folder, the cluster selected with this command, and finally `swarm`. Without NAME,
     this command prints the current cluster.
     """
-    from provision.cluster.project_file import FILE
-    from provision.cluster.workspace import select_cluster, workspaces
+    from provision.cluster.project.project_file import FILE
+    from provision.cluster.project.workspace import select_cluster, workspaces
     from provision.machines.store import ClusterStore
 
     if name is None:

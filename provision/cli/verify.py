@@ -20,7 +20,7 @@ from provision.cli.output import steps
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.status import NodeStatus
+    from provision.cluster.commands.status import NodeStatus
     from provision.report.command_output import CommandOutput, PhaseOutput
     from provision.verify.results import CheckResult, OwnFailure
 
@@ -76,9 +76,9 @@ def command(
     The exit code is 0 if every check passes, otherwise 2. -v lists all checks and nodes.
     """
     from provision.cli.console import open_output
+    from provision.cluster.commands.status import repair
+    from provision.cluster.commands.verify import verify
     from provision.cluster.sharing import origin as origins
-    from provision.cluster.status import repair
-    from provision.cluster.verify import verify
     from provision.machines.store import ClusterStore
 
     common = settings(ctx)
@@ -196,7 +196,7 @@ class _AreaReport:
             self._phases[area].write([styled])
 
     def _set_nodes(self, nodes: Sequence[NodeStatus]) -> None:
-        from provision.cluster.status import Explanations
+        from provision.cluster.commands.status import Explanations
 
         self.nodes = nodes
         self.relevant_nodes = [

@@ -1,6 +1,6 @@
-"""Create and operate clusters. Most modules implement the command of the same name.
+"""Create and operate clusters.
 
-``declaration`` is the model of a cluster, ``request`` changes it, and ``cluster`` opens its saved
-state. ``operation`` is the base of commands that work on its nodes, which are in ``consul``,
-``swarm``, ``machine`` and ``nodes``.
+``model`` and ``project`` declare a cluster, and ``cluster`` opens its saved state. A change goes
+through four stages: ``survey`` looks, ``planning`` plans, ``gate`` asks, and ``act`` acts. ``up``,
+``down`` and ``commands`` work on whole clusters, and the other folders on one subject each.
 """

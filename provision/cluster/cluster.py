@@ -16,11 +16,16 @@ from provision import deprecation
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import ClusterView, Node
-from provision.cluster.declaration import Declaration
 from provision.cluster.inventories import logins
-from provision.cluster.project_file import FILE, ProjectFile, read_project_file, variables_file
-from provision.cluster.request import ClusterRequest, apply
-from provision.cluster.shape import Shape
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.model.request import ClusterRequest, apply
+from provision.cluster.model.shape import Shape
+from provision.cluster.project.project_file import (
+    FILE,
+    ProjectFile,
+    read_project_file,
+    variables_file,
+)
 from provision.errors import DataError, UsageError, did_you_mean
 from provision.machines.composite import CompositeDriver
 from provision.machines.destination import Destination
@@ -187,7 +192,7 @@ class Cluster:
     def inventory(self) -> Inventory:
         """Load the inventory. A ``provision.yaml`` replaces the variables of an earlier one."""
         from provision.cluster.inventories import merged
-        from provision.cluster.inventory_file import renew_connections
+        from provision.cluster.model.inventory_file import renew_connections
 
         inventory = merged.load(self.store, self.declaration)
         renew_connections(inventory, self.endpoints, self.store.known_hosts)
@@ -198,7 +203,7 @@ class Cluster:
     def save(self) -> None:
         """Write the state and the files that are generated from it, such as the inventory."""
         # This imports PyYAML, which takes 30 ms and is not needed to read a cluster.
-        from provision.cluster.inventory_file import inventory_text
+        from provision.cluster.model.inventory_file import inventory_text
 
         specs = {spec.name: spec for spec in self.declaration.specs()}
         if self.has_consul:

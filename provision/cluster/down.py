@@ -8,15 +8,15 @@ from contextlib import suppress
 from pathlib import Path
 
 from provision.agent.survey.owner import MARK
+from provision.cluster.act.creation import on_each_machine
 from provision.cluster.cluster import Cluster, no_such_cluster
-from provision.cluster.creation import on_each_machine
-from provision.cluster.declaration import Declaration, DeclaredNode
-from provision.cluster.docker_context import remove_context
-from provision.cluster.former_servers import Departure
-from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.connections.docker_context import remove_context
+from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.data import saved_volumes
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.node_variables import require_readable
-from provision.cluster.nodes import saved_volumes
-from provision.cluster.project_links import unlinked
+from provision.cluster.nodes.former_servers import Departure
+from provision.cluster.project.project_links import unlinked
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import of_removal

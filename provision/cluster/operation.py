@@ -11,10 +11,11 @@ from typing import Any, ClassVar, Self
 
 from provision import deprecation
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster import consul_tls, ownership
+from provision.cluster import ownership
+from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster, call_module
+from provision.cluster.credentials import consul_tls
 from provision.cluster.node_variables import require_readable, setting
-from provision.cluster.playbooks import run_playbooks
 from provision.errors import MachineError
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool

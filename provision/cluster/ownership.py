@@ -19,11 +19,11 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.survey.owner import MARK
 from provision.cluster import servers
 from provision.cluster.cluster import Cluster
-from provision.cluster.software import is_consul_unused
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.owner import FOUND, OWN, Mark
+from provision.cluster.survey.software import is_consul_unused
 from provision.errors import MachineError
 from provision.machines.driver import Progress
 from provision.machines.store import ClusterStore

@@ -12,33 +12,27 @@ from typing import Any
 from provision import deprecation, grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer, Node
-from provision.cluster import (
-    consul_tls,
-    docker_tls,
-    inventory_plan,
-    old_up,
-    ownership,
-    port_restriction,
-    preflight,
-    resize,
-    servers,
-    versions,
-)
+from provision.cluster import old_up, ownership, servers
+from provision.cluster.act import port_restriction
+from provision.cluster.act.creation import create_missing, prepare, raise_failures
+from provision.cluster.act.phases import Phase, run_phases
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.settings import take_from_nodes
-from provision.cluster.creation import create_missing, prepare, raise_failures
-from provision.cluster.driver_choice import remove_failed_attempt
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.data import volume_copy
 from provision.cluster.images.bake import with_baked_images
-from provision.cluster.nodes import volume_copy
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.model.shape import Shape as Shape
+from provision.cluster.model.shape import request_of
+from provision.cluster.nodes import resize
 from provision.cluster.nodes.removal import reduce
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.phases import Phase, run_phases
-from provision.cluster.plan import Plan, propose, refuse, with_dry_run
-from provision.cluster.project_file import ProjectFile
-from provision.cluster.project_links import linked
-from provision.cluster.request import ClusterRequest
-from provision.cluster.shape import Shape as Shape
-from provision.cluster.shape import request_of
+from provision.cluster.planning import inventory_plan
+from provision.cluster.planning.driver_choice import remove_failed_attempt
+from provision.cluster.planning.plan import Plan, propose, refuse, with_dry_run
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.project.project_links import linked
+from provision.cluster.survey import preflight, versions
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look

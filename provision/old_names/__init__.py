@@ -1,7 +1,7 @@
 """The modules and names of earlier releases, which stand for today's.
 
-``table.txt`` says where each one is now, and ``removed`` and ``clusters`` have those without a
-successor.
+``table.txt`` and ``moved`` say where each one is now, and ``removed`` and ``clusters`` have those
+without a successor.
 ``provision.old_imports`` imports this package when a program asks for something that is missing.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import re
+import sys
 from importlib import import_module
 from importlib.abc import Loader
 from importlib.machinery import ModuleSpec
@@ -18,6 +19,7 @@ from types import ModuleType
 from typing import Any, NamedTuple
 
 from provision import deprecation
+from provision.old_names.moved import MOVED
 
 _ENTRY = re.compile(r"(?P<old>\w+)(?:=(?P<new>[\w.]+))?(?:\((?P<keywords>[\w=,]+)\))?")
 
@@ -50,6 +52,8 @@ def table() -> dict[str, dict[str, Successor]]:
 
 def find_module(name: str) -> ModuleSpec | None:
     """Return the spec of a module or package that only an earlier release had."""
+    if name in MOVED:
+        return ModuleSpec(name, _MovedModuleLoader())
     if any(f"{module}.".startswith(f"{name}.") for module in table()):
         return ModuleSpec(name, _OldModuleLoader(), is_package=True)
     return None
@@ -58,6 +62,9 @@ def find_module(name: str) -> ModuleSpec | None:
 @functools.cache
 def find_name(module: str, name: str) -> Any:
     """Return what an old name stands for, and warn. Raises AttributeError if it never existed."""
+    if f"{module}.{name}" in MOVED:
+        return import_module(f"{module}.{name}")
+    module = next((old for old, new in MOVED.items() if new == module), module)
     successor = table().get(module, {}).get(name)
     if successor is None:
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
@@ -72,3 +79,9 @@ class _OldModuleLoader(Loader):
             __all__=list(table().get(module.__name__, ())),
             __getattr__=functools.partial(find_name, module.__name__),
         )
+
+
+class _MovedModuleLoader(Loader):
+    def exec_module(self, module: ModuleType) -> None:
+        deprecation.warn(module.__name__, MOVED[module.__name__])
+        sys.modules[module.__name__] = import_module(MOVED[module.__name__])

@@ -13,11 +13,11 @@ from provision.cli.context import settings
 from provision.cli.operation import confirm
 from provision.cli.plan import show
 from provision.cluster.cluster import Cluster, requested_declaration
-from provision.cluster.declaration import Declaration
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.model.request import apply
+from provision.cluster.model.shape import Shape, request_of
 from provision.cluster.operation import Operation
-from provision.cluster.plan import Plan, compare
-from provision.cluster.request import apply
-from provision.cluster.shape import Shape, request_of
+from provision.cluster.planning.plan import Plan, compare
 from provision.cluster.swarm import hold
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart import restart_engines

@@ -6,8 +6,8 @@ import dataclasses
 from collections.abc import Collection, Sequence
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
-from provision.cluster.former_servers import Departure
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
+from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.survey.look import look
 from provision.machines.installing import how_to_install
 from provision.transport.pool import SessionPool

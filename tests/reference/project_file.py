@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from provision.cli.up import command as up
-from provision.cluster.project_file import SCHEMA, role_variables
+from provision.cluster.project.project_file import SCHEMA, role_variables
 from tests.reference.markdown import NOTE, table
 
 SECTIONS = ("docker", "consul", "swarm")

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from provision.cli.app import cli, run
-from provision.cluster.project_file import FILE, read_project_file, role_variables
+from provision.cluster.project.project_file import FILE, read_project_file, role_variables
 
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "playbooks" / "roles"

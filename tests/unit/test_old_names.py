@@ -15,6 +15,7 @@ from provision.cluster import old_up
 from provision.cluster.up import Up, up
 from provision.errors import Location, UsageError, nearest
 from provision.inventory import Group, Host, load_inventory
+from provision.old_names.moved import MOVED
 from provision.playbook import load_playbook
 from provision.runner import events
 from provision.runner.catalog import catalog
@@ -131,3 +132,10 @@ def test_the_result_of_up_has_its_old_attributes() -> None:
     result = Up(None, {"n1": "running", "n2": "created"}, (), {"Machines": 2.0})
     assert (result.created, result.exit_code) == (["n2"], 0)
     assert result.timings.seconds == {"Machines": 2.0}
+
+
+def test_a_moved_module_is_the_same_under_both_names() -> None:
+    for old, new in MOVED.items():
+        package, _, name = old.rpartition(".")
+        assert getattr(importlib.import_module(package), name) is importlib.import_module(new)
+        assert importlib.import_module(old) is importlib.import_module(new)

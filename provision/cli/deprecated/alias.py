@@ -47,7 +47,7 @@ def alias(spelling: str, **options: Any) -> Callable[[Callable[..., Any]], click
 @contextmanager
 def manager() -> Iterator[Engine]:
     """Connect to the Engine of a manager of the selected cluster, and convert its errors."""
-    from provision.cluster.engines import engine_errors, manager_of
+    from provision.cluster.connections.engines import engine_errors, manager_of
 
     with engine_errors():
         yield manager_of(open_cluster(click.get_current_context()))[1]

@@ -66,7 +66,7 @@ def bake(ctx: click.Context, /, release: str, force: bool, extra_vars: tuple[str
     """
     from provision.cli.console import open_output
     from provision.cluster.images.bake import bake as build_image
-    from provision.cluster.project_roles import copies_in
+    from provision.cluster.project.project_roles import copies_in
 
     with open_output(ctx) as output:
         baked = build_image(

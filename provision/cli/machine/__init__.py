@@ -15,7 +15,7 @@ from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import LazyGroup
 
 if TYPE_CHECKING:
-    from provision.cluster.machine_lookup import ClusterMachine
+    from provision.cluster.connections.machine_lookup import ClusterMachine
 
 COMMANDS = {
     "create": ("create:create", "Create a machine with Docker, or adopt a server."),
@@ -63,7 +63,7 @@ def find_machine(ctx: click.Context, name: str | None) -> ClusterMachine:
     Raises:
         UsageError: the machine does not exist, or the name is ambiguous.
     """
-    from provision.cluster.machine_lookup import find
+    from provision.cluster.connections.machine_lookup import find
 
     options = settings(ctx)
     return find(options.workspace, options.cluster, name, only_cluster=bool(options.named))

@@ -15,7 +15,7 @@ from provision.errors import UsageError
 
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
-    from provision.cluster.machine_lookup import ClusterMachine
+    from provision.cluster.connections.machine_lookup import ClusterMachine
 
 
 @click.command(
@@ -33,7 +33,7 @@ def ssh(
 
     NAME is the machine's name, or its number in the cluster. The exit code is that of COMMAND.
     """
-    from provision.cluster.reach import shell
+    from provision.cluster.connections.reach import shell
 
     options = [argument for spec in forwards for argument in ("-L", spec)]
     return shell(find_machine(ctx, name), options, remote)
@@ -56,8 +56,8 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
+    from provision.cluster.connections.reach import run
     from provision.cluster.machine.transfer import copy_command
-    from provision.cluster.reach import run
 
     machines: list[ClusterMachine] = []
 
@@ -85,8 +85,8 @@ def mount(ctx: click.Context, /, source: str, folder: str | None, unmount: bool)
     Symbolic links in the folder point to files on this computer. Do not follow them if untrusted
     users can write to the folder.
     """
+    from provision.cluster.connections.reach import run
     from provision.cluster.machine.transfer import mount_command, remote, unmount_command
-    from provision.cluster.reach import run
 
     remote_path = remote(source)
     if remote_path is None:
@@ -132,8 +132,8 @@ def env(
       docker info
       eval "$(provision env --unset --close)"
     """
+    from provision.cluster.connections.reach import require_engine
     from provision.cluster.machine import shell_env
-    from provision.cluster.reach import require_engine
     from provision.machines.driver import ENGINE_PORT
 
     if close:
@@ -148,7 +148,7 @@ def env(
         lines = shell_env.unset_lines(shell, [*shell_env.VARIABLES, "DOCKER_CONTEXT"])
         command_line += "--unset"
     elif context:
-        from provision.cluster.docker_context import make_context
+        from provision.cluster.connections.docker_context import make_context
 
         machine = find_machine(ctx, name)
         lines = [
@@ -169,7 +169,7 @@ def env(
 
 def _selected_clusters(ctx: click.Context) -> list[Cluster]:
     """Return the cluster of --cluster, or else all clusters."""
-    from provision.cluster.machine_lookup import all_machines, by_cluster
+    from provision.cluster.connections.machine_lookup import all_machines, by_cluster
 
     common = settings(ctx)
     machines = all_machines(common.workspace, common.cluster if common.named else None)
@@ -187,7 +187,7 @@ def config(ctx: click.Context, /, name: str | None) -> None:
     Examples:
       docker $(provision machine config swarm-node-1) ps
     """
-    from provision.cluster import docker_tls
+    from provision.cluster.credentials import docker_tls
     from provision.cluster.machine.shell_env import engine_url
 
     machine = find_machine(ctx, name)

@@ -135,8 +135,8 @@ def create(ctx: click.Context, /, **options: Any) -> None:
     """
     from provision.cli.console import open_output
     from provision.cli.other_project import admit_machine
+    from provision.cluster.connections.machine_lookup import OWN_CLUSTER
     from provision.cluster.machine.create import create
-    from provision.cluster.machine_lookup import OWN_CLUSTER
 
     common = settings(ctx)
     cluster = common.named or OWN_CLUSTER

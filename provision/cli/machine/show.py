@@ -14,8 +14,8 @@ from provision.cli.output import table
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.cluster.connections.machine_lookup import ClusterMachine
     from provision.cluster.machine.view import Row
-    from provision.cluster.machine_lookup import ClusterMachine
 
 _COLUMNS = {
     "NAME": "Name",
@@ -75,8 +75,8 @@ def ls(
 
 
 def _matching_machines(ctx: click.Context, filters: Sequence[str]) -> list[ClusterMachine]:
+    from provision.cluster.connections.machine_lookup import all_machines
     from provision.cluster.machine.view import filtered
-    from provision.cluster.machine_lookup import all_machines
 
     common = settings(ctx)
     return filtered(
@@ -184,7 +184,7 @@ def version(ctx: click.Context, /, name: str | None) -> None:
     provision.
     """
     from provision import __version__
-    from provision.cluster.engines import get_over_tls
+    from provision.cluster.connections.engines import get_over_tls
 
     try:
         machine = find_machine(ctx, name)

@@ -21,7 +21,7 @@ from provision.cli.password_options import take_passwords
 from provision.cli.testing.node_tests import is_for_nodes
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
-from provision.cluster.throwaway import ADDRESS_VARIABLES
+from provision.cluster.commands.throwaway import ADDRESS_VARIABLES
 from provision.errors import UsageError
 from provision.machines.releases import release
 

@@ -24,8 +24,8 @@ from provision.cli.output import heading
 from provision.cli.testing.inputs import write_playbook
 from provision.cli.testing.runners import AnsibleRunner, Runner, invoke
 from provision.cli.variables import cluster_extra_vars
-from provision.cluster.bootstrap import bootstrap
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands.bootstrap import bootstrap
 from provision.errors import Location, ProvisionError
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file

@@ -13,9 +13,9 @@ from typing import BinaryIO
 from provision import hostport, processes
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import Node
-from provision.cluster import node_ports, node_ssh, tunnels
 from provision.cluster.cluster import Cluster
-from provision.cluster.consul_tls import files_of
+from provision.cluster.connections import node_ports, node_ssh, tunnels
+from provision.cluster.credentials.consul_tls import files_of
 from provision.errors import UsageError
 from provision.machines.driver import CONSUL_PORT
 from provision.machines.installing import how_to_install

@@ -13,8 +13,8 @@ from typing import IO
 
 from provision import hostport
 from provision.access.view import Node
-from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
 from provision.cluster.consul.reconcile import reconcile, record_issuer, summary
 from provision.cluster.consul.snapshot import origin_of

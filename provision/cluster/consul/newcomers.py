@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from provision import grouping
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.project_roles import copies_for
+from provision.cluster.project.project_roles import copies_for
 from provision.errors import UsageError
 from provision.threads import ThreadPool
 from provision.verify.checks import consul_api, formation

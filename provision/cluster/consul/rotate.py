@@ -9,9 +9,9 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from provision.access.view import NoAnswer, Node
-from provision.cluster import certificates as x509
-from provision.cluster import consul_tls
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
+from provision.cluster.credentials import certificates as x509
+from provision.cluster.credentials import consul_tls
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import re
 
-from provision.cluster import consul_tls
 from provision.cluster.cluster import GOSSIP_KEY, Cluster
+from provision.cluster.credentials import consul_tls
 from provision.cluster.survey import consul
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError

@@ -8,11 +8,11 @@ from collections.abc import Mapping
 
 from provision import hostport
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster import versions as record
 from provision.cluster.consul import backup
+from provision.cluster.model.upgrade_path import numbers, require_supported, require_valid
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
-from provision.cluster.software import Software, is_consul_unused
-from provision.cluster.upgrade_path import numbers, require_supported, require_valid
+from provision.cluster.survey import versions as record
+from provision.cluster.survey.software import Software, is_consul_unused
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.verify.checks.versions import consul_version

@@ -10,9 +10,9 @@ from contextlib import suppress
 
 from provision.access.swarm import answering_manager, swarm_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
+from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.drills.writers import Writers
-from provision.cluster.playbooks import run_playbooks
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from provision.access.view import ClusterView, Node
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.drills import minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
 from provision.cluster.drills.leader_failures import ELECTION_TIMEOUT, RESCHEDULING_TIMEOUT
@@ -17,7 +18,6 @@ from provision.cluster.drills.leaders import (
     swarm_leader,
 )
 from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad
-from provision.cluster.machine_lookup import ClusterMachine
 from provision.errors import ProvisionError, UsageError
 from provision.runner.actions.reboot import BOOT_ID
 from provision.verify.checks import consul, swarm

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ssh
 from provision.cluster.drills.drill import DrillRun
 from provision.verify.checks import consul_api
 

@@ -24,15 +24,16 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import docker_tls, versions
+from provision.cluster.act.creation import create_missing, prepare, wait_for_interrupted_machines
+from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.cluster import Cluster
-from provision.cluster.creation import create_missing, prepare, wait_for_interrupted_machines
-from provision.cluster.declaration import MIN_MEMORY
+from provision.cluster.credentials import docker_tls
 from provision.cluster.down import down
-from provision.cluster.playbooks import PlaybookFailed, run_playbooks
-from provision.cluster.project_roles import copies_for
-from provision.cluster.request import ClusterRequest, apply
-from provision.cluster.software import SURVEY_SCRIPT, Software
+from provision.cluster.model.declaration import MIN_MEMORY
+from provision.cluster.model.request import ClusterRequest, apply
+from provision.cluster.project.project_roles import copies_for
+from provision.cluster.survey import versions
+from provision.cluster.survey.software import SURVEY_SCRIPT, Software
 from provision.errors import ProvisionError
 from provision.machines import baked_image
 from provision.machines.docker.boot import execute

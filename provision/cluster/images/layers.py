@@ -17,7 +17,7 @@ from pathlib import Path
 from provision.agent.docker.images import find_image
 from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors
+from provision.cluster.connections.engines import engine_errors
 from provision.cluster.images.push import Pushed, has_images, push
 from provision.cluster.images.source import ImageSource
 from provision.errors import TaskFailed

@@ -15,7 +15,7 @@ from provision.agent.docker.images import find_image, find_same, load
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors, engine_of, manager_of
+from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.source import ImageSource, source_on_managers
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 from provision.threads import ThreadPool

@@ -12,15 +12,16 @@ import yaml
 from provision import hostport
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
-from provision.cluster import certificates, ownership
+from provision.cluster import ownership
+from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
-from provision.cluster.docker_tls import RENEW_BEFORE, TlsFiles
-from provision.cluster.engines import engine_errors, engine_of
+from provision.cluster.connections.engines import engine_errors, engine_of
+from provision.cluster.credentials import certificates
+from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource, archive_source
-from provision.cluster.playbooks import run_playbooks
 from provision.errors import UsageError
 from provision.located import plain_yaml
 from provision.machines.store import ClusterStore

@@ -18,7 +18,7 @@ from provision.agent.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors, engine_of
+from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.machines.docker.engine import EngineAddress
 

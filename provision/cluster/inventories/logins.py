@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.names import BECOME_PASSWORDS, LOGIN_PASSWORDS
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.errors import ProvisionError
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore

@@ -6,9 +6,9 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.inventories import names, passwords, source
 from provision.cluster.inventories.logins import first_inventory
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.inventory import Host, Inventory, load_inventory
 from provision.inventory.inventory import Layers
 from provision.inventory.vault import HEADER, is_encrypted

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from provision.cluster.declaration import Declaration, DeclaredNode
 from provision.cluster.inventories import source
 from provision.cluster.inventories.names import (
     CONSUL_CLIENTS,
@@ -13,6 +12,7 @@ from provision.cluster.inventories.names import (
     ROLE_GROUPS,
     WORKERS,
 )
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.errors import Location, UsageError
 from provision.inventory import Host, Inventory
 from provision.machines.store import ClusterStore

@@ -10,15 +10,17 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import docker_tls, ownership, versions
+from provision.cluster import ownership
+from provision.cluster.act.creation import create_missing, prepare
 from provision.cluster.cluster import Cluster, stored_declaration
-from provision.cluster.creation import create_missing, prepare
-from provision.cluster.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
+from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
+from provision.cluster.credentials import docker_tls
 from provision.cluster.images.bake import with_baked_images
-from provision.cluster.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.project_links import linked
-from provision.cluster.request import absolute_image, is_same_image
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
+from provision.cluster.model.request import absolute_image, is_same_image
+from provision.cluster.project.project_links import linked
 from provision.cluster.servers import require_free
+from provision.cluster.survey import versions
 from provision.cluster.swarm.restart import configure, operation_on
 from provision.errors import UsageError
 from provision.located import dump_data

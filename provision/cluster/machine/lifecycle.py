@@ -6,13 +6,14 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 
 from provision.access.agent_nodes import PasswordRefused
-from provision.cluster import docker_tls, ownership, servers
+from provision.cluster import ownership, servers
+from provision.cluster.act.creation import on_each_machine, raise_failures
 from provision.cluster.cluster import Cluster
-from provision.cluster.creation import on_each_machine, raise_failures
-from provision.cluster.grants import Grants
+from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster, open_for_change
+from provision.cluster.credentials import docker_tls
+from provision.cluster.credentials.grants import Grants
+from provision.cluster.data import saved_volumes
 from provision.cluster.inventories.roles import refuse_succession
-from provision.cluster.machine_lookup import ClusterMachine, by_cluster, open_for_change
-from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.removal import forget
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent

@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from provision.cluster import docker_tls, node_ports
-from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.connections import node_ports
+from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.credentials import docker_tls
 from provision.machines.driver import ENGINE_PORT
 from provision.machines.proxies import download_proxies
 

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from provision import whole_file
-from provision.cluster import node_ssh
-from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.connections import node_ssh
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.errors import UsageError
 from provision.machines.installing import how_to_install
 

@@ -11,11 +11,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from provision.cluster import docker_tls, node_ports, tunnels
 from provision.cluster.cluster import Cluster
-from provision.cluster.docker_context import context_name
-from provision.cluster.engines import get_over_tls
-from provision.cluster.machine_lookup import ClusterMachine, host_vars
+from provision.cluster.connections import node_ports, tunnels
+from provision.cluster.connections.docker_context import context_name
+from provision.cluster.connections.engines import get_over_tls
+from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
+from provision.cluster.credentials import docker_tls
 from provision.errors import ProvisionError, UsageError, did_you_mean
 from provision.located import plain_yaml
 from provision.machines.driver import ENGINE_PORT, MachineState

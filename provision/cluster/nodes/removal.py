@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from provision.access.view import Node
-from provision.cluster import consul_tls, docker_tls, ownership, port_restriction, servers
+from provision.cluster import ownership, servers
+from provision.cluster.act import port_restriction
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections.docker_context import remove_context
+from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.consul import departure as consul_departure
-from provision.cluster.docker_context import remove_context
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.data import saved_volumes
 from provision.cluster.inventories.roles import refuse_succession
-from provision.cluster.machine_lookup import ClusterMachine, host_vars
-from provision.cluster.nodes import saved_volumes
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
 from provision.cluster.survey import effects

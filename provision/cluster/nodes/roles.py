@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
-from provision.cluster import consul_tls
 from provision.cluster.consul import departure as consul_departure
+from provision.cluster.credentials import consul_tls
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion
+from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
-from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import departure as swarm_departure
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, swarm

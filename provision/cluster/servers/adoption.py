@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
+from provision.cluster.act.creation import on_each_machine
 from provision.cluster.cluster import Cluster, NoSuchCluster
-from provision.cluster.creation import on_each_machine
-from provision.cluster.declaration import DeclaredNode
+from provision.cluster.model.declaration import DeclaredNode
 from provision.errors import DataError, ProvisionError, UsageError
 from provision.machines.driver import ClusterSpec, Endpoint, Progress
 from provision.machines.server_options import route, ssh_of

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster, NoSuchCluster, target
-from provision.cluster.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.names import LOGIN_PASSWORDS
+from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.servers import from_inventory, requirements
 from provision.errors import UsageError, did_you_mean
 from provision.machines import host_keys

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from types import SimpleNamespace
 from typing import Any
 
-from provision.cluster.declaration import DeclaredNode
 from provision.cluster.inventories import names, passwords, roles, secrets, source
+from provision.cluster.model.declaration import DeclaredNode
 from provision.errors import InventoryError, TemplateError, UsageError
 from provision.inventory import Host, Inventory
 from provision.runner.connections import resolver

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from provision.access.swarm import renamed
 from provision.access.view import ClusterView, Finding, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.survey import host_names
 from provision.cluster.survey.model import Survey
 from provision.errors import MachineError, ProvisionError, UsageError

@@ -12,11 +12,13 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
-from provision.cluster import docker_tls, node_ports, ownership
+from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ports
 from provision.cluster.consul import rotate as consul_rotation
-from provision.cluster.docker_tls import TlsFiles
-from provision.cluster.grants import Grant, Grants
+from provision.cluster.credentials import docker_tls
+from provision.cluster.credentials.docker_tls import TlsFiles
+from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.comeback import interrupted

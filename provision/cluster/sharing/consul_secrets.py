@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.survey.owner import CONSUL_CONFIG
-from provision.cluster import consul_tls
 from provision.cluster.cluster import GOSSIP_KEY, Cluster
+from provision.cluster.credentials import consul_tls
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError
 from provision.located import dump_data

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
-from provision.cluster.declaration import Declaration
-from provision.cluster.grants import Grant, Grants
+from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.machine.engine_options import VARIABLES
+from provision.cluster.model.declaration import Declaration
 from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.origin import Origin
 from provision.errors import DataError, UsageError

@@ -12,12 +12,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode, with_each_node
-from provision.cluster.grants import Grants
-from provision.cluster.machine_lookup import ClusterMachine
-from provision.cluster.project_links import linked
+from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.credentials.grants import Grants
+from provision.cluster.model.declaration import DeclaredNode, with_each_node
+from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.exporting import CLUSTER_KEY, Bundle

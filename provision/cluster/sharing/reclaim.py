@@ -14,13 +14,19 @@ from typing import Any
 
 from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer
-from provision.cluster import consul_tls, docker_tls, ownership
+from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode, NodeDefaults
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.model.declaration import (
+    FIRST_NAMED_INDEX,
+    Declaration,
+    DeclaredNode,
+    NodeDefaults,
+)
+from provision.cluster.model.request import default_managers
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
-from provision.cluster.project_file import ProjectFile
-from provision.cluster.project_links import linked
-from provision.cluster.request import default_managers
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import consul_secrets
 from provision.cluster.sharing.consul_secrets import Agent
 from provision.cluster.survey import addresses, host_names, owner

@@ -9,7 +9,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping, Sequence
 
-from provision.cluster.declaration import with_each_node
+from provision.cluster.model.declaration import with_each_node
 from provision.errors import UsageError
 from provision.machines.destination import Destination
 from provision.machines.driver import Endpoint

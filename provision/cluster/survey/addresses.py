@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import (
     Address,

@@ -11,7 +11,7 @@ from typing import Any
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import HIDDEN, hide, vault_texts
-from provision.cluster.project_roles import copies_for
+from provision.cluster.project.project_roles import copies_for
 from provision.cluster.survey import swarm
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey

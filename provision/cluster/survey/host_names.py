@@ -15,7 +15,7 @@ from dataclasses import replace
 from provision.access.swarm import name_of_host
 from provision.access.view import Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError
 from provision.terminal import clean

@@ -147,8 +147,8 @@ def is_own(cluster: Cluster, node: NodeSurvey) -> bool:
         return False
     if mark.identity and mark.identity == cluster.store.read_identity():
         return True
-    from provision.cluster.certificates import Pair
-    from provision.cluster.docker_tls import TlsFiles
+    from provision.cluster.credentials.certificates import Pair
+    from provision.cluster.credentials.docker_tls import TlsFiles
 
     files = TlsFiles.of(cluster.store)
     authority = files.certificate(files.authority)

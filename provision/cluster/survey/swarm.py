@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.request import ClusterRequest
+from provision.cluster.model.request import ClusterRequest
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError

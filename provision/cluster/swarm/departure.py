@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
+from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
-from provision.cluster.quorum import Quorum
 from provision.cluster.swarm import hold
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
 from provision.errors import MachineError, UsageError

@@ -15,10 +15,10 @@ from typing import Any
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
 from provision.agent.spec import FALSE_WORDS
+from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.playbooks import run_playbooks
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.restart import Fate, fates, of_restart, services_with_data
 from provision.cluster.swarm import autolock, hold

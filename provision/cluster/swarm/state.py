@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import IO
 
 from provision.access.view import Node
-from provision.cluster import node_ssh
+from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
 from provision.errors import MachineError
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from provision.access.swarm import answering_manager, member, members, swarm_of
 from provision.access.view import NoAnswer, Node
-from provision.cluster.apt_shell import APT_GET
+from provision.cluster.act.apt_shell import APT_GET
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
 from provision.cluster.swarm import autolock, backup, hold
 from provision.cluster.swarm.comeback import interrupted

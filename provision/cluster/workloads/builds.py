@@ -18,7 +18,7 @@ from provision.agent.docker.images import content_of, find_image
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors, manager_of
+from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.images.source import ImageSource, local_engine
 from provision.cluster.workloads.versions import add_name, version_name
 from provision.compose.build import Build

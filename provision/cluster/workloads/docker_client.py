@@ -10,12 +10,12 @@ import sys
 from collections.abc import Sequence
 
 from provision import processes
-from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import manager_of
+from provision.cluster.connections import node_ssh
+from provision.cluster.connections.engines import manager_of
+from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.connections.reach import shell
 from provision.cluster.machine import shell_env
-from provision.cluster.machine_lookup import ClusterMachine
-from provision.cluster.reach import shell
 
 
 def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:

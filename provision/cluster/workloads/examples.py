@@ -15,7 +15,7 @@ from provision.cluster.images.programs import add_package, add_wheel
 from provision.cluster.images.push import LineProgress, nodes_without, push
 from provision.cluster.images.source import archive_source
 from provision.cluster.node_variables import declared_variables
-from provision.cluster.project_file import FILE
+from provision.cluster.project.project_file import FILE
 from provision.errors import UsageError
 from provision.resources import resource
 

@@ -19,9 +19,9 @@ from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors, manager_of
-from provision.cluster.network_check import overlay_mtu
-from provision.cluster.preflight import lacking_features
+from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.survey.network_check import overlay_mtu
+from provision.cluster.survey.preflight import lacking_features
 from provision.cluster.workloads.local_volumes import volume_warnings
 from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack

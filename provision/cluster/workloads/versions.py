@@ -22,7 +22,7 @@ from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import engine_errors, engine_of, manager_of
+from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.source import ImageSource
 from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes

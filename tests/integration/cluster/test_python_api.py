@@ -16,7 +16,7 @@ import fabric
 import pytest
 
 from provision import api
-from provision.cluster.throwaway import throwaway
+from provision.cluster.commands.throwaway import throwaway
 from provision.errors import Unreachable, UsageError
 from provision.machines import ssh_files
 from provision.machines.docker.driver import DockerDriver

@@ -15,7 +15,7 @@ import docker
 import pytest
 
 from provision.cluster.images.bake import bake
-from provision.cluster.software import Software
+from provision.cluster.survey.software import Software
 from provision.cluster.swarm import backup
 from provision.machines import baked_image, state
 from provision.machines.docker.engine import Engine

@@ -19,7 +19,7 @@ from pathlib import Path
 import docker
 import pytest
 
-from provision.cluster.certificates import Pair, new_server
+from provision.cluster.credentials.certificates import Pair, new_server
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
 from tests.integration.cluster.conftest import CommandLine

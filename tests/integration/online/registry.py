@@ -9,7 +9,7 @@ from pathlib import Path
 
 import docker
 
-from provision.cluster.certificates import Pair, new_authority
+from provision.cluster.credentials.certificates import Pair, new_authority
 from provision.machines.debian_sources import host_mirror
 from tests.integration.online.downloads import cached_folder, download, unused_port, wait_for_port
 

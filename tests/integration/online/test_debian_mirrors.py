@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from provision.cluster.certificates import new_authority
+from provision.cluster.credentials.certificates import new_authority
 from provision.errors import MachineError
 from provision.machines.debian_sources import host_mirror
 from provision.machines.docker import node_image

@@ -13,8 +13,8 @@ import pytest
 from provision.cli.app import run
 from provision.cli.shape_options import request_from
 from provision.cluster.cluster import requested_declaration
-from provision.cluster.project_file import FILE, SCHEMA, ProjectFile, read_project_file
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.project.project_file import FILE, SCHEMA, ProjectFile, read_project_file
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.static_cluster import static_cluster

@@ -12,9 +12,9 @@ import pytest
 
 from provision.access.view import Finding
 from provision.cli.app import run
-from provision.cluster.creation import raise_failures
-from provision.cluster.shape import Shape
-from provision.cluster.status import CheckStatus, NodeStatus, Status
+from provision.cluster.act.creation import raise_failures
+from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
+from provision.cluster.model.shape import Shape
 from provision.cluster.up import Up
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from provision.access.view import Finding
 from provision.cli import layout
 from provision.cli.app import run
-from provision.cluster.status import CheckStatus, NodeStatus, Status
+from provision.cluster.commands.status import CheckStatus, NodeStatus, Status
 from tests.unit.cluster.static_cluster import static_cluster
 
 CELLS = st.lists(st.text("ab-.", min_size=1, max_size=20), max_size=6).map(" ".join)
@@ -56,7 +56,7 @@ def test_status_wraps_only_on_a_terminal(
     finding = Finding(name, "has a clock that differs by 6.2 s from this machine's", "no NTP")
     checks = [CheckStatus("machine.clock", "the clock is right", [finding])]
     status = Status(static_cluster(tmp_path, {}), [NodeStatus(*row, "1.8.7 server")], checks, [])
-    monkeypatch.setattr("provision.cluster.status.status", lambda *_: status)
+    monkeypatch.setattr("provision.cluster.commands.status.status", lambda *_: status)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.chdir(tmp_path)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster
 

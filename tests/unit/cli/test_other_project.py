@@ -12,10 +12,10 @@ import pytest
 from provision.cli.app import run
 from provision.cli.context import Settings, settings
 from provision.cli.up import command as up
-from provision.cluster.project_file import FILE, read_project_file, stored_variables
-from provision.cluster.project_folders import RECORD, is_same_project, projects_of
-from provision.cluster.project_links import linked
-from provision.cluster.workspace import workspace
+from provision.cluster.project.project_file import FILE, read_project_file, stored_variables
+from provision.cluster.project.project_folders import RECORD, is_same_project, projects_of
+from provision.cluster.project.project_links import linked
+from provision.cluster.project.workspace import workspace
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore

@@ -11,8 +11,8 @@ import pytest
 
 from provision.cli.testing.inputs import find_tests
 from provision.cli.testing.stages import own_folder
-from provision.cluster.project_file import read_project_file
-from provision.cluster.throwaway import declare
+from provision.cluster.commands.throwaway import declare
+from provision.cluster.project.project_file import read_project_file
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.status import NodeStatus
+from provision.cluster.commands.status import NodeStatus
 from provision.verify.results import CheckResult
 from provision.verify.run import Verdict
 
@@ -38,7 +38,7 @@ def output(
                 report(result)
             return Verdict(2, results)
 
-        monkeypatch.setattr("provision.cluster.verify.verify", verify)
+        monkeypatch.setattr("provision.cluster.commands.verify.verify", verify)
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         assert run(["verify", *options]) == 2
         return capsys.readouterr().out

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.machines.driver import Endpoint
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore

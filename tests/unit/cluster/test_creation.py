@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.bootstrap import bootstrap
+from provision.cluster.act.creation import on_each_machine, prepare
 from provision.cluster.cluster import Cluster
-from provision.cluster.creation import on_each_machine, prepare
+from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.connections.machine_lookup import all_machines, find
 from provision.cluster.machine import lifecycle
-from provision.cluster.machine_lookup import all_machines, find
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.nodes.removal import remove
 from provision.cluster.operation import Operation
-from provision.cluster.plan import compare
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.planning.plan import compare
 from provision.cluster.up import UpContext, create_machines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import certificates, docker_tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.grants import SPARE_AUTHORITIES
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.credentials import certificates, docker_tls
+from provision.cluster.credentials.grants import SPARE_AUTHORITIES
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

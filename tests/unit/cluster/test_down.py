@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.former_servers import leaving_commands
+from provision.cluster.nodes.former_servers import leaving_commands
 from provision.verify.checks.base import ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes
 

@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import docker_tls, engines
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import get_over_tls
+from provision.cluster.connections import engines
+from provision.cluster.connections.engines import get_over_tls
+from provision.cluster.credentials import docker_tls
 from provision.errors import MachineError, Unreachable
 from provision.machines.driver import ENGINE_PORT, Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

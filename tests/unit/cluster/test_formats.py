@@ -14,10 +14,10 @@ from typing import Any, get_args, get_type_hints
 import pytest
 import yaml
 
-from provision.cluster import project_file
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, Cluster
-from provision.cluster.declaration import Declaration
-from provision.cluster.grants import Grants
+from provision.cluster.credentials.grants import Grants
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.project import project_file
 from provision.cluster.sharing import origin, sealed
 from provision.cluster.sharing.exporting import SECRETS, Bundle, export
 from provision.cluster.sharing.importing import import_cluster

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from provision.cluster.cluster import Cluster, requested_declaration
-from provision.cluster.request import ClusterRequest
+from provision.cluster.model.request import ClusterRequest
 from provision.errors import DataError
 from provision.machines.driver import MachineSpec
 from provision.machines.store import ClusterStore

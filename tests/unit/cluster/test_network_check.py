@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.network_check import declared_mtu, preflight
+from provision.cluster.survey.network_check import declared_mtu, preflight
 from provision.errors import MachineError, UsageError
 from provision.report.command_output import CommandOutput
 from provision.verify.checks import paths

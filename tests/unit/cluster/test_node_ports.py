@@ -13,12 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, docker_tls, node_ports, tunnels
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ports, tunnels
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.consul import access
+from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.machine import shell_env
-from provision.cluster.machine_lookup import ClusterMachine
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.errors import Unreachable
 from provision.machines.driver import ENGINE_PORT, Endpoint
 from tests.ssh_home import SshHome, ssh_home

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ssh
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.machine.transfer import copy_command
-from provision.cluster.machine_lookup import ClusterMachine
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.errors import MachineError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 import provision
-from provision.cluster import certificates, docker_tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.former_servers import Departure
+from provision.cluster.credentials import certificates, docker_tls
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.ownership import new_mark
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.sharing.consul_secrets import Agent
 from provision.cluster.survey import owner
 from provision.cluster.survey.model import NodeSurvey, Survey

@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
-from provision.cluster import plan as planning
-from provision.cluster.plan import compare
-from provision.cluster.quorum import Quorum
-from provision.cluster.request import ClusterRequest, apply
-from provision.cluster.shape import Shape
+from provision.cluster.model.quorum import Quorum
+from provision.cluster.model.request import ClusterRequest, apply
+from provision.cluster.model.shape import Shape
+from provision.cluster.planning import plan as planning
+from provision.cluster.planning.plan import compare
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint, MachineState
 from tests.unit.cluster.static_cluster import static_cluster

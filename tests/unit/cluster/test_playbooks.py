@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import playbooks
-from provision.cluster.project_file import ProjectFile
+from provision.cluster.act import playbooks
+from provision.cluster.project.project_file import ProjectFile
 from provision.errors import MachineError
 from provision.inventory import load_inventory
 from provision.machines.store import ClusterStore

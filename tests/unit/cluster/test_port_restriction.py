@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from provision.agent.survey import network
-from provision.cluster import port_restriction
-from provision.cluster.port_restriction import Rules
-from provision.cluster.project_file import read_project_file
+from provision.cluster.act import port_restriction
+from provision.cluster.act.port_restriction import Rules
+from provision.cluster.project.project_file import read_project_file
 from provision.errors import UsageError
 from tests.unit.cluster.survey.test_addresses import Server, Site
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import power
-from provision.cluster.declaration import DeclaredNode
-from provision.cluster.shape import Shape
+from provision.cluster.commands import power
+from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.model.shape import Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

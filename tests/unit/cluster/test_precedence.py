@@ -11,10 +11,10 @@ from provision.cli.app import run
 from provision.cli.context import settings
 from provision.cli.shape_options import request_from
 from provision.cli.up import command as up
-from provision.cluster import playbooks
+from provision.cluster.act import playbooks
 from provision.cluster.cluster import Cluster, requested_declaration
-from provision.cluster.project_file import FILE, ProjectFile, read_project_file
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
+from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.survey.variables import declared_variables
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore

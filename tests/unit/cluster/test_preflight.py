@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from provision.agent import kernel
-from provision.cluster import preflight
+from provision.cluster.survey import preflight
 from provision.machines.store import ClusterStore
 from provision.verify.checks.base import Answer, ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from provision.cluster.declaration import MAX_NODES
-from provision.cluster.plan import plan
-from provision.cluster.project_file import FILE, SCHEMA, read_project_file, stored_variables
+from provision.cluster.model.declaration import MAX_NODES
+from provision.cluster.planning.plan import plan
+from provision.cluster.project.project_file import FILE, SCHEMA, read_project_file, stored_variables
 from provision.errors import DataError, UsageError
 from provision.machines.store import ClusterStore
 from provision.resources import resource

@@ -13,9 +13,14 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.down import down
-from provision.cluster.project_links import linked
+from provision.cluster.project.project_links import linked
+from provision.cluster.project.workspace import (
+    pending_handlers_file,
+    user_folder,
+    workspace,
+    workspaces,
+)
 from provision.cluster.sharing.importing import import_cluster
-from provision.cluster.workspace import pending_handlers_file, user_folder, workspace, workspaces
 from provision.errors import MachineError, UsageError
 from provision.inventory import load_inventory
 from provision.machines.driver import Endpoint

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import playbooks
+from provision.cluster.act import playbooks
 from provision.cluster.cluster import Cluster
-from provision.cluster.project_file import ProjectFile
-from provision.cluster.project_folders import record
-from provision.cluster.project_roles import MARKER, copies_for, copies_in
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.project.project_folders import record
+from provision.cluster.project.project_roles import MARKER, copies_for, copies_in
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from provision.report.command_output import CommandOutput

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import reach
-from provision.cluster.declaration import Declaration, DeclaredNode
-from provision.cluster.machine_lookup import ClusterMachine
+from provision.cluster.connections import reach
+from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.errors import MachineError, Unreachable
 from provision.machines.driver import Endpoint, Machine, MachineState
 

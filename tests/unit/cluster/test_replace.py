@@ -12,9 +12,9 @@ from typing import IO, Any
 import pytest
 
 from provision.access.view import Answer, Node
-from provision.cluster.nodes import saved_volumes, volume_copy
-from provision.cluster.nodes.saved_volumes import SavedVolumes
-from provision.cluster.replace import plan
+from provision.cluster.commands.replace import plan
+from provision.cluster.data import saved_volumes, volume_copy
+from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.errors import DataError, MachineError, UsageError
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.survey.test_removal_effects import container, service, survey

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import resize
-from provision.cluster.request import ClusterRequest, apply
+from provision.cluster.model.request import ClusterRequest, apply
+from provision.cluster.nodes import resize
 from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.driver import DockerDriver

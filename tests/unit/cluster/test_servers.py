@@ -12,10 +12,10 @@ import pytest
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.machine.create import MachineOptions, create
-from provision.cluster.plan import plan
-from provision.cluster.request import ClusterRequest
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.model.shape import Named, Shape
+from provision.cluster.planning.plan import plan
 from provision.cluster.servers import read_servers, require_free
-from provision.cluster.shape import Named, Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
 from provision.machines.server_options import find_server

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.request import apply
-from provision.cluster.shape import request_of
+from provision.cluster.model.request import apply
+from provision.cluster.model.shape import request_of
 from provision.cluster.up import Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint

@@ -12,8 +12,8 @@ import pytest
 
 from provision.cli import up
 from provision.cli.machine.create import create
-from provision.cluster.project_file import FILE, SCHEMA, read_project_file
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
+from provision.cluster.project.project_file import FILE, SCHEMA, read_project_file
 from provision.errors import DataError, UsageError
 
 CHECKSUM = "#sha256=" + "0a" * 32

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.status import CheckStatus, Explanations, NodeStatus, Status
+from provision.cluster.commands.status import CheckStatus, Explanations, NodeStatus, Status
 from provision.verify.checks.base import CLUSTER, Finding
 from tests.unit.cluster.static_cluster import static_cluster
 

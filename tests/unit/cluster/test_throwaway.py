@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from provision.cluster import throwaway as module
-from provision.cluster.throwaway import end_lease, throwaway
+from provision.cluster.commands import throwaway as module
+from provision.cluster.commands.throwaway import end_lease, throwaway
 from provision.errors import MachineError
 
 

@@ -7,7 +7,7 @@ import itertools
 import pytest
 import yaml
 
-from provision.cluster.upgrade_path import (
+from provision.cluster.model.upgrade_path import (
     RELEASES,
     require_supported,
     require_valid,

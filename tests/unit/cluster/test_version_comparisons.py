@@ -7,8 +7,8 @@ import os
 
 import pytest
 
-from provision.cluster.software import Software
-from provision.cluster.upgrade_path import numbers, require_supported
+from provision.cluster.model.upgrade_path import numbers, require_supported
+from provision.cluster.survey.software import Software
 from provision.errors import UsageError
 from provision.located import load_yaml
 from provision.resources import resource

@@ -8,12 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from provision.cluster import versions
 from provision.cluster.cluster import Cluster
 from provision.cluster.images import bake
 from provision.cluster.machine import create
-from provision.cluster.project_file import variables_file
-from provision.cluster.shape import Named, Shape
+from provision.cluster.model.shape import Named, Shape
+from provision.cluster.project.project_file import variables_file
+from provision.cluster.survey import versions
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint, MachineSpec
 from provision.transport.session import Sessions

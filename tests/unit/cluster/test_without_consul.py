@@ -7,19 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, docker_tls
-from provision.cluster.bootstrap import bootstrap
 from provision.cluster.cluster import Cluster, requested_declaration
+from provision.cluster.commands.bootstrap import bootstrap
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.credentials.grants import Grants
 from provision.cluster.drills.run import DRILLS, run_drills
-from provision.cluster.former_servers import leaving_commands
-from provision.cluster.grants import Grants
-from provision.cluster.project_file import FILE, read_project_file
-from provision.cluster.request import ClusterRequest
-from provision.cluster.shape import Shape
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.model.shape import Shape
+from provision.cluster.nodes.former_servers import leaving_commands
+from provision.cluster.planning.without_consul import refuse_dependent_settings
+from provision.cluster.project.project_file import FILE, read_project_file
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import export
 from provision.cluster.sharing.importing import import_cluster
-from provision.cluster.without_consul import refuse_dependent_settings
 from provision.cluster.workloads import examples
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.workspace import user_folder, workspace, workspaces
+from provision.cluster.project.workspace import user_folder, workspace, workspaces
 from provision.errors import UsageError
 
 OTHER_USER = 12345

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import node_ssh
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ssh
 from provision.errors import Unreachable
 from provision.machines.driver import Endpoint
 from provision.machines.host_keys import pinned_attempt

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from provision.cluster.status import Explanations, NodeStatus, ask_nodes, repair
+from provision.cluster.commands.status import Explanations, NodeStatus, ask_nodes, repair
 from provision.verify.checks.base import Answer, ClusterView, Node
 from provision.verify.run import verify
 from tests.unit.fake_nodes import FakeNodes

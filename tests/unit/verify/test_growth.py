@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from provision.access.view import Answer, ClusterView, HttpRequest, HttpResponse, Node
-from provision.cluster.status import NodeStatus, ask_nodes
+from provision.cluster.commands.status import NodeStatus, ask_nodes
 from provision.verify.checks import consul, overlay, services, swarm, tls, versions
 from provision.verify.checks.base import Check
 from provision.verify.checks.consul_catalog import catalog

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from provision.access.ports import PORTS
-from provision.cluster.status import NodeStatus, repair
+from provision.cluster.commands.status import NodeStatus, repair
 from provision.verify.checks import network, paths
 from tests.unit.verify.fake_network import FakeNetwork
 

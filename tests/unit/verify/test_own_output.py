@@ -13,8 +13,8 @@ import pytest
 
 from provision.access.view import ClusterView, Node
 from provision.cli import app
-from provision.cluster import verify as operation
-from provision.cluster.status import NodeStatus
+from provision.cluster.commands import verify as operation
+from provision.cluster.commands.status import NodeStatus
 from provision.inventory.sources import load_inventory
 from tests.unit.verify.test_own_tests import PASSING
 
@@ -39,7 +39,9 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFi
     monkeypatch.setattr(operation, "node_rows", lambda cluster: [])
     monkeypatch.setattr(operation, "ask_nodes", lambda view, rows: [status])
     monkeypatch.setattr(operation, "Explanations", lambda nodes: explanations)
-    monkeypatch.setattr("provision.cluster.status.Explanations", lambda nodes: explanations)
+    monkeypatch.setattr(
+        "provision.cluster.commands.status.Explanations", lambda nodes: explanations
+    )
 
     def run_source(source: str, *arguments: str) -> tuple[int, str]:
         Path("tests/test_web.py").write_text(source)

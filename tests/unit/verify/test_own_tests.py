@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from provision.access.view import ClusterView, Node
-from provision.cluster.verify import verify as verify_cluster
+from provision.cluster.commands.verify import verify as verify_cluster
 from provision.errors import UsageError
 from provision.inventory.sources import load_inventory
 from provision.verify.results import OwnFailure

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from provision.cli.status import _service_row
-from provision.cluster.status import NodeStatus, repair
+from provision.cluster.commands.status import NodeStatus, repair
 from provision.verify.checks import published
 from provision.verify.checks.base import UNREACHABLE, Answer, ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes

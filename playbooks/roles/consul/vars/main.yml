@@ -39,7 +39,7 @@ consul_newest_in_play: >-
 # The version of Debian bullseye's package. Later releases of Debian have none.
 consul_debian_version: 1.8.7
 
-# HashiCorp's releases in order, as in provision/cluster/upgrade_path.py.
+# HashiCorp's releases in order, as in provision/cluster/model/upgrade_path.py.
 consul_release_series: [
   "1.8", "1.9", "1.10", "1.11", "1.12", "1.13", "1.14", "1.15", "1.16", "1.17", "1.18", "1.19", "1.20", "1.21", "1.22",
   "2.0", "2.1"]

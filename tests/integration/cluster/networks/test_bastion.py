@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from provision.cluster import tunnels
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import tunnels
 from provision.machines.driver import ENGINE_PORT
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import PACKAGES, command_line

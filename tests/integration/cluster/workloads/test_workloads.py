@@ -18,7 +18,7 @@ import pytest
 import yaml
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.engines import _over_ssh
+from provision.cluster.connections.engines import _over_ssh
 from tests.contract.cluster_outputs import OF_WEB_EXAMPLE, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import certificates
+from provision.cluster.credentials import certificates
 from provision.errors import UsageError
 from provision.inventory import load_inventory
 from provision.playbook.loader import load_playbook

@@ -16,15 +16,16 @@ import yaml
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from provision.cluster import consul_tls, node_ssh
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import node_ssh
 from provision.cluster.consul import access, backup
 from provision.cluster.consul.departure import _entries, _remaining_entries, quorum
 from provision.cluster.consul.recover import Loss, assess
 from provision.cluster.consul.upgrade import upgrade
-from provision.cluster.docker_tls import TlsFiles
+from provision.cluster.credentials import consul_tls
+from provision.cluster.credentials.docker_tls import TlsFiles
+from provision.cluster.model.shape import Shape
 from provision.cluster.operation import ConsulOperation
-from provision.cluster.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import Answer, ClusterView, HttpRequest, HttpResponse, Node

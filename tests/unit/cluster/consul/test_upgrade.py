@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from provision.cluster.consul import upgrade as module
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import ClusterView
@@ -36,7 +36,7 @@ def operation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(module, "consul_version", lambda view, node: running[node.name])
     monkeypatch.setattr(module, "_wait_until_caught_up", lambda *_: None)
     monkeypatch.setattr("provision.cluster.consul.backup.save", lambda *_: None)
-    monkeypatch.setattr("provision.cluster.versions.renew", lambda *_: None)
+    monkeypatch.setattr("provision.cluster.survey.versions.renew", lambda *_: None)
     monkeypatch.setattr("provision.verify.checks.consul.checks", lambda *_: ())
     return SimpleNamespace(
         cluster=cluster,

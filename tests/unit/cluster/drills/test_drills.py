@@ -13,7 +13,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leaders, minimum_times
 from provision.cluster.drills.drill import REPAIR_UNIT, DrillRun, Fault, Moment, repair_leftovers
 from provision.cluster.drills.run import DRILLS, require_allowed, run_drills
-from provision.cluster.project_file import read_project_file
+from provision.cluster.project.project_file import read_project_file
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.transport.pool import SessionPool

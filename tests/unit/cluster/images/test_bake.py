@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
+from provision.cluster.act.playbooks import PlaybookFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.images import bake as baking
 from provision.cluster.images.bake import (
@@ -19,10 +20,9 @@ from provision.cluster.images.bake import (
     software_variables,
     with_baked_images,
 )
-from provision.cluster.playbooks import PlaybookFailed
-from provision.cluster.project_file import ProjectFile
-from provision.cluster.shape import Shape
-from provision.cluster.versions import CONSUL, DOCKER_SOURCE
+from provision.cluster.model.shape import Shape
+from provision.cluster.project.project_file import ProjectFile
+from provision.cluster.survey.versions import CONSUL, DOCKER_SOURCE
 from provision.machines.store import ClusterStore
 from provision.resources import resource
 from tests.unit.cluster.static_cluster import static_cluster

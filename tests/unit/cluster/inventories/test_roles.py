@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from provision.cluster import inventory_plan
-from provision.cluster.declaration import DeclaredNode
 from provision.cluster.inventories import roles
+from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.model.request import ClusterRequest
 from provision.cluster.nodes.roles import demote
-from provision.cluster.request import ClusterRequest
+from provision.cluster.planning import inventory_plan
 from provision.cluster.survey import swarm
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore

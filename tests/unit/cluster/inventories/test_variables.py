@@ -9,13 +9,14 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
-from provision.cluster import consul_tls, inventory_plan
-from provision.cluster.declaration import DeclaredNode
-from provision.cluster.dry_run import changed_variables
+from provision.cluster.credentials import consul_tls
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.inventories.source import LostInventory
+from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.node_variables import declared_variables, setting
-from provision.cluster.project_file import ProjectFile, read_project_file
+from provision.cluster.planning import inventory_plan
+from provision.cluster.planning.dry_run import changed_variables
+from provision.cluster.project.project_file import ProjectFile, read_project_file
 from provision.cluster.sharing.exporting import export
 from provision.cluster.sharing.importing import import_cluster
 from provision.cluster.survey.model import Survey

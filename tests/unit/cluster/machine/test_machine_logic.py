@@ -15,7 +15,7 @@ from provision.cluster.machine import shell_env, transfer
 from provision.cluster.machine.create import MachineOptions, _cluster_with
 from provision.cluster.machine.engine_options import engine_variables
 from provision.cluster.machine.view import STATES, aligned, render
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from tests.unit.cluster.static_cluster import static_cluster

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster import consul_tls, docker_tls
 from provision.cluster.cluster import Cluster
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.credentials.grants import Grants
 from provision.cluster.down import down
-from provision.cluster.grants import Grants
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import SECRETS, Bundle, export
 from provision.cluster.sharing.importing import import_cluster

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
-from provision.cluster.grants import SPARE_AUTHORITIES, Grants
+from provision.cluster.credentials import docker_tls
+from provision.cluster.credentials.grants import SPARE_AUTHORITIES, Grants
 from provision.cluster.sharing import ssh_keys
 from provision.errors import UsageError
 
@@ -75,7 +75,7 @@ def test_a_certificate_is_only_renewed_when_it_is_about_to_expire(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     grants = Grants(cluster.store)
-    monkeypatch.setattr("provision.cluster.certificates.LEAF_DAYS", 20)
+    monkeypatch.setattr("provision.cluster.credentials.certificates.LEAF_DAYS", 20)
     old = grants.add("ann").certificate[0].read_text()
     key = grants.find("ann").ssh_keys
     monkeypatch.undo()

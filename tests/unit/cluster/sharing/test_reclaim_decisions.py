@@ -4,7 +4,7 @@ from types import SimpleNamespace as Fake
 
 import pytest
 
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.cluster.sharing.reclaim import _as_running, _own_marks
 from provision.cluster.survey import owner
 from provision.errors import UsageError

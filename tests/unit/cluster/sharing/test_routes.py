@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import CONNECTION_VARIABLES
-from provision.cluster.shape import FIRST_NAMED_INDEX, Named, Shape
+from provision.cluster.model.declaration import CONNECTION_VARIABLES
+from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import export
 from provision.cluster.sharing.importing import Imported, import_cluster

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode
-from provision.cluster.request import ClusterRequest, apply
+from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.survey import addresses, docker, network
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.shape import Shape
+from provision.cluster.model.shape import Shape
 from provision.cluster.survey import consul
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import UsageError

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import DeclaredNode
-from provision.cluster.request import ClusterRequest, apply
+from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.survey import swarm
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.tasks import Schedule

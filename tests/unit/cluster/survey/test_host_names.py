@@ -10,7 +10,7 @@ import pytest
 from provision.access.swarm import members, name_of_host, renamed
 from provision.access.view import ClusterView, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.declaration import Declaration, DeclaredNode
+from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.survey import host_names
 from provision.cluster.survey.model import NodeSurvey, Service, Survey
 from provision.errors import UsageError

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from provision.access.swarm import answering_manager, member, members
-from provision.cluster.inventory_file import inventory_text
+from provision.cluster.model.inventory_file import inventory_text
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import upgrade
 from provision.cluster.swarm.autolock import (

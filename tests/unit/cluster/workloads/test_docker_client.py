@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from provision.agent.engine_api import Engine
-from provision.cluster import docker_tls
 from provision.cluster.cluster import Cluster
+from provision.cluster.credentials import docker_tls
 from provision.cluster.workloads import docker_client
 from provision.machines.driver import Endpoint
 from tests.unit.cluster.static_cluster import static_cluster

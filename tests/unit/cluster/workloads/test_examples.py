@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from provision.cli.app import run
-from provision.cluster.project_file import FILE, ProjectFile, read_project_file
+from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
 from provision.cluster.workloads.examples import EXAMPLES, require
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint

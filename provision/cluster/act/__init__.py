@@ -1,0 +1,1 @@
+"""Act: the steps of a command, and what they use to change machines and nodes."""

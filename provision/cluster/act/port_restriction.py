@@ -1,0 +1,337 @@
+"""Restrict the cluster's ports to its nodes, with an nftables table of its own.
+
+The table only drops packets to these ports, so it neither opens nor closes anything else. The nodes
+store the settings with the rules, which therefore outlast ``-e``, an import and a reclaim.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, replace
+from ipaddress import collapse_addresses, ip_network
+from typing import Any
+
+from provision import grouping
+from provision.access import ports
+from provision.access.view import Finding, Node
+from provision.agent.survey.network import RULES, TABLE
+from provision.cluster.act.apt_shell import APT_GET
+from provision.cluster.cluster import Cluster
+from provision.cluster.survey.changes import Change
+from provision.cluster.survey.interfaces import addresses_of, parse_ip
+from provision.cluster.survey.look import look, look_at_machines
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.network import data_path_port
+from provision.cluster.survey.variables import declared_variables
+from provision.errors import MachineError, ProvisionError, UsageError
+from provision.machines.driver import Progress
+from provision.transport.session import Sessions
+
+SWITCH, SOURCES = "cluster_restrict_ports", "cluster_allow_from"
+
+SERVICE = "provision-ports.service"
+
+_UNIT_FILE = f"/etc/systemd/system/{SERVICE}"
+
+# The usual configuration of nftables.service removes all tables when it starts or reloads.
+_UNIT = f"""\
+[Unit]
+Description=Restrict the cluster's ports to its nodes
+DefaultDependencies=no
+After=local-fs.target nftables.service
+Before=network-pre.target docker.socket docker.service consul.service
+Wants=network-pre.target
+PartOf=nftables.service
+ReloadPropagatedFrom=nftables.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/sbin/nft --file {RULES}
+ExecReload=/usr/sbin/nft --file {RULES}
+
+[Install]
+WantedBy=sysinit.target nftables.service
+"""
+
+# The rules get their final name last, so that the next run repeats an interrupted one.
+_APPLY = f"""
+{APT_GET}
+if [ ! -x /usr/sbin/nft ]; then
+    apt_get install --no-install-recommends nftables 2>/dev/null ||
+        {{ apt_get update && apt_get install --no-install-recommends nftables; }}
+fi
+mkdir -p "$(dirname {RULES})"
+cat > {RULES}.new
+/usr/sbin/nft --file {RULES}.new
+printf %s "$1" > {_UNIT_FILE}
+systemctl enable --quiet {SERVICE}
+sync {RULES}.new {_UNIT_FILE}
+mv {RULES}.new {RULES}
+systemctl start {SERVICE}
+"""
+
+_REMOVE = f"""
+[ -e {RULES} ] || [ -e {RULES}.new ] || exit 0
+if [ -e {_UNIT_FILE} ]; then systemctl disable --quiet --now {SERVICE}; fi
+rm -f {_UNIT_FILE}
+systemctl daemon-reload
+if /usr/sbin/nft list table {TABLE} >/dev/null 2>&1; then /usr/sbin/nft delete table {TABLE}; fi
+rm -f {RULES} {RULES}.new
+"""
+
+_SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
+
+
+@dataclass(frozen=True, slots=True)
+class Rules:
+    """The restriction on one node.
+
+    Parameters:
+        nodes: the addresses from which each node sends the cluster's traffic.
+        sources: further networks that are allowed.
+        ports: the restricted ports by protocol.
+        vxlan: the port of the overlay networks, for commands that do not ask the swarm.
+    """
+
+    nodes: Mapping[str, list[str]] = field(default_factory=dict)
+    sources: list[str] = field(default_factory=list)
+    ports: Mapping[str, list[int]] = field(default_factory=dict)
+    vxlan: int = 0
+
+    @classmethod
+    def load(cls, text: object) -> Rules:
+        """Return the rules that a node has reported; empty ones if they are damaged."""
+        try:
+            document = json.loads(str(text))
+            return cls(
+                {str(name): _networks(texts) for name, texts in document["nodes"].items()},
+                _networks(document["sources"]),
+                dict(document["ports"]),
+                int(document["vxlan"]) % 65536,
+            )
+        except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+            return cls()
+
+    def text(self) -> str:
+        """Return the input of ``nft``, which replaces the table in one transaction."""
+        texts = [*self.sources, *(text for own in self.nodes.values() for text in own)]
+        networks: list[Any] = [ip_network(text) for text in texts]
+        rules = ['iifname { "lo", "docker0", "docker_gwbridge" } accept']
+        for version, keyword in ((4, "ip"), (6, "ip6")):
+            if allowed := [network for network in networks if network.version == version]:
+                rules.append(f"{keyword} saddr {_set(collapse_addresses(allowed))} accept")
+        rules += [
+            f"{name} dport {_set(numbers)} counter drop" for name, numbers in self.ports.items()
+        ]
+        lines = [
+            f"# {json.dumps(asdict(self))}",
+            "# Written by provision. `provision up -e cluster_restrict_ports=false` removes it.",
+            f"table {TABLE}",
+            f"delete table {TABLE}",
+            f"table {TABLE} {{",
+            "  chain input {",
+            "    type filter hook input priority -5; policy accept;",
+            *(f"    {rule}" for rule in rules),
+            "  }",
+            "}",
+        ]
+        return "\n".join(lines) + "\n"
+
+
+def is_on(cluster: Cluster, survey: Survey) -> bool:
+    """Return whether the ports are to be restricted. Without the variable, the nodes decide.
+
+    Raises:
+        UsageError: the variable is not a switch.
+    """
+    value = _variables(cluster).get(SWITCH)
+    if value is None:
+        return any(not survey.nodes[name].is_new for name in _present(survey))
+    if str(value).lower() not in _SWITCHES:
+        raise UsageError(f"{SWITCH} cannot be {value!r}", hint="set it to true or false")
+    return _SWITCHES[str(value).lower()]
+
+
+def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
+    """Yield the nodes whose rules `up` changes. Raises UsageError if a setting is not valid."""
+    present = _present(survey)
+    for name, rules in _outdated(cluster, survey).items():
+        if rules is None:
+            details = "remove the restriction of the cluster's ports"
+        elif name in present:
+            details = "update the restriction of the cluster's ports"
+        else:
+            details = "restrict the cluster's ports to its nodes, with nftables"
+        yield Change("configure", name, details)
+
+
+def apply(
+    cluster: Cluster, sessions: Sessions, progress: Progress, survey: Survey | None = None
+) -> None:
+    """Bring the rules of all nodes that answer in line with the settings and the declared nodes.
+
+    Parameters:
+        survey: a recent survey. If it shows that there is nothing to do, no node is asked.
+
+    Raises:
+        UsageError: a setting is not valid.
+        MachineError: a node cannot load or remove its rules.
+    """
+    if survey is not None and not _present(survey) and not is_on(cluster, survey):
+        return
+    current = _look_again(cluster, sessions, survey or Survey())
+    outdated, view = _outdated(cluster, current), cluster.view(sessions)
+
+    def update(node: Node) -> Iterator[Finding]:
+        if rules := outdated[node.name]:
+            action = "restrict the cluster's ports with nftables"
+            view.output(node, "sh", "-ec", _APPLY, "sh", _UNIT, stdin=rules.text(), action=action)
+        else:
+            view.output(node, "sh", "-ec", _REMOVE, action="remove the restriction of its ports")
+        return iter(())
+
+    if findings := view.for_each([node for node in view.nodes if node.name in outdated], update):
+        raise MachineError(
+            grouping.joined(findings),
+            hint=f"fix the cause and run the same command again, or run `provision up -e "
+            f"{SWITCH}=false`",
+        )
+    if outdated:
+        state = "are restricted to its nodes" if any(outdated.values()) else "are open again"
+        progress("", f"note: the cluster's ports {state}")
+        for name in current.silent:
+            progress(name, "warning: it keeps its old port rules until the next `provision up`")
+
+
+def remove(
+    cluster: Cluster, sessions: Sessions, names: Collection[str], progress: Progress
+) -> None:
+    """Remove the rules from servers that leave the cluster. A failure is only a warning."""
+    view = cluster.view(sessions)
+
+    def clear(node: Node) -> Iterator[Finding]:
+        view.output(node, "sh", "-ec", _REMOVE, action="remove the restriction of its ports")
+        return iter(())
+
+    for finding in view.for_each([node for node in view.nodes if node.name in names], clear):
+        progress(
+            finding.node,
+            f"warning: it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
+            f"disable {SERVICE}; nft delete table {TABLE}` on it",
+        )
+
+
+def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> None:
+    """Close the ports to nodes that have left. A failure is only a warning."""
+    try:
+        survey = look_at_machines(cluster, sessions, parts=["network"], disks=())
+        apply(cluster, sessions, progress, survey)
+    except ProvisionError as error:
+        progress("", f"warning: {error.message}; run `provision up` to update the port rules")
+
+
+def _look_again(cluster: Cluster, sessions: Sessions, earlier: Survey) -> Survey:
+    """Ask the nodes about the final addresses, and keep what only a full survey knows."""
+    skip = {name: why for name, why in earlier.silent.items() if name not in earlier.nodes}
+    current = look(cluster, sessions, parts=["network"], skip=skip)
+    nodes = dict(current.nodes)
+    for name in nodes.keys() & earlier.nodes.keys():
+        port = {"data_path_port": earlier.nodes[name].network.get("data_path_port")}
+        nodes[name] = replace(earlier.nodes[name], network={**nodes[name].network, **port})
+    return replace(current, nodes=nodes)
+
+
+def _present(survey: Survey) -> dict[str, Rules]:
+    texts = {name: node.network.get("restriction") for name, node in survey.nodes.items()}
+    return {name: Rules.load(text) for name, text in texts.items() if text is not None}
+
+
+def _outdated(cluster: Cluster, survey: Survey) -> dict[str, Rules | None]:
+    """Return the new rules of each node whose rules differ; None for those that lose theirs."""
+    present = _present(survey)
+    names = [name for name in cluster.declaration.names if name in survey.nodes]
+    own = [rules for name, rules in present.items() if not survey.nodes[name].is_new]
+    sources = _sources(cluster, own)
+    if not is_on(cluster, survey):
+        return dict.fromkeys(name for name in names if name in present)
+    nodes = {node.name: _senders(cluster, survey, node, own) for node in cluster.nodes}
+    vxlan = data_path_port(cluster, survey, max((rules.vxlan for rules in own), default=0))
+    wanted = {name: Rules(nodes, sources, _ports(cluster, name, vxlan), vxlan) for name in names}
+    return {
+        name: rules
+        for name, rules in wanted.items()
+        if rules != present.get(name) or not survey.nodes[name].network.get("is_restricted")
+    }
+
+
+def _variables(cluster: Cluster) -> Mapping[str, Any]:
+    return declared_variables(cluster, cluster.declaration.managers[0].name)
+
+
+def _networks(texts: Any) -> list[str]:
+    """Return addresses and networks in CIDR notation. Raises ValueError for other text."""
+    # The name of an IPv6 scope can be any text.
+    return sorted({str(ip_network(str(text).replace("%", " "), strict=False)) for text in texts})
+
+
+def _sources(cluster: Cluster, present: Sequence[Rules]) -> list[str]:
+    """Return the further networks that are allowed. Without the variable, the nodes keep theirs."""
+    value = _variables(cluster).get(SOURCES)
+    if value is None:
+        return present[0].sources if present else []
+    try:
+        return _networks(value if isinstance(value, list) else str(value).replace(",", " ").split())
+    except ValueError as error:
+        raise UsageError(
+            f"{SOURCES} is not valid: {error}",
+            hint="list IP addresses or networks, such as 192.0.2.7 or 10.8.0.0/24",
+        ) from None
+
+
+def _senders(cluster: Cluster, survey: Survey, node: Node, present: Sequence[Rules]) -> list[str]:
+    """Return the addresses from which a node may send the cluster's traffic.
+
+    Its other addresses stay out, because anyone can forge a public one in a UDP packet.
+    """
+    texts: list[object] = [node.address, cluster.endpoints[node.name].listen_address]
+    answer = survey.nodes.get(node.name)
+    if answer is None:
+        known = present[0].nodes.get(node.name, []) if present else []
+        return _networks([*known, *filter(None, map(parse_ip, texts))])
+    variables, own = declared_variables(cluster, node.name), addresses_of(answer)
+    texts += [answer.network.get("swarm"), answer.network.get("data_path")]
+    texts += [variables.get("swarm_advertise_address"), variables.get("swarm_data_path_address")]
+    ips = [ip for ip in map(parse_ip, texts) if ip]
+    ips += [address.ip for address in own if address.interface in texts]
+    # The kernel may send from another address than the one that the node advertises.
+    sources, networks = answer.network.get("sources"), _networks(ips)
+    for peer in cluster.nodes if isinstance(sources, dict) else ():
+        with suppress(ValueError, KeyError):
+            networks += _networks([answer.network["sources"][str(parse_ip(peer.address))]])
+    return sorted(set(networks))
+
+
+def _ports(cluster: Cluster, name: str, vxlan: int) -> dict[str, list[int]]:
+    """Return the ports to restrict on a node, by protocol. The metrics have their own list."""
+    variables, endpoint = declared_variables(cluster, name), cluster.endpoints.get(name)
+    parts = {"swarm", *(["consul"] if cluster.has_consul else [])}
+    if _SWITCHES.get(str(variables.get("docker_tls")).lower(), True):
+        parts.add("docker")
+    apis = {ports.ENGINE: "docker_tls_port", ports.CONSUL_HTTPS: "consul_https_port"}
+    numbers: dict[str, set[int]] = {"tcp": set(), "udp": set()}
+    for port in ports.cluster_ports(data_path_port=vxlan):
+        if port.part in parts and port.number not in apis:
+            numbers[port.protocol].add(port.number)
+        elif port.part in parts and cluster.declaration.node(name).is_server:
+            # The controller reaches the APIs of created machines directly or at forwarded ports.
+            text = str(variables.get(apis[port.number]))
+            numbers["tcp"].add(int(text) if text.isdecimal() else port.number)
+    numbers["tcp"] -= {22, endpoint.port if endpoint else 22}
+    return {protocol: sorted(own) for protocol, own in numbers.items()}
+
+
+def _set(elements: Iterable[object]) -> str:
+    return f"{{ {', '.join(map(str, elements))} }}"

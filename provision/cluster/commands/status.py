@@ -1,0 +1,307 @@
+"""`provision status`: show the state of each node, and run the checks of the cluster."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from provision import grouping
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.cluster.cluster import Cluster
+from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.node_variables import declared_variables
+from provision.cluster.sharing import origin as origins
+from provision.cluster.sharing.origin import Origin
+from provision.cluster.survey import versions
+from provision.cluster.survey.node_faults import MISSING, SILENT, Explanations, Fault, NodeStatus
+from provision.terminal import clean
+from provision.threads import ThreadPool
+from provision.transport.pool import SessionPool
+from provision.verify.checks import consul, consul_api, network, overlay, published, services, swarm
+from provision.verify.checks import tls as tls_checks
+from provision.verify.checks import versions as version_checks
+from provision.verify.checks.base import Check
+from provision.verify.checks.consul_catalog import catalog
+from provision.verify.checks.formation import (
+    PART_NAMES,
+    forming_step,
+    is_consul_unformed,
+    not_formed,
+)
+
+__all__ = [
+    "MISSING", "SILENT", "CheckStatus", "Explanations", "Fault", "NodeStatus", "Status",
+    "ask_nodes", "node_rows", "note_stopped", "repair", "status",
+]  # fmt: skip
+
+CHECKS_AT_ONCE = 8
+
+
+def repair(
+    nodes: Sequence[NodeStatus], failed: Collection[str], origin: Origin | None = None
+) -> tuple[str, str] | None:
+    """Return the command that repairs a cluster, and its purpose; None if no command can.
+
+    With several problems, this is the command for the one that has to be repaired first.
+    ``bootstrap`` starts stopped services and joins nodes again. No command repairs a full disk, a
+    wrong clock, an overdue certificate renewal, mixed versions, blocked overlay traffic, or users'
+    own services.
+
+    Parameters:
+        failed: the names of the failed checks, such as ``swarm.nodes``.
+        origin: the source of an imported cluster, which only its home can repair.
+    """
+    step = _repair_at_home(nodes, failed)
+    if step is None or origin is None:
+        return step
+    purpose = (
+        "ask for a new export, since the nodes may have changed; if that does not help, ask for "
+        f"`{step[0]}` in {clean(origin.home)}"
+    )
+    return "provision cluster import FILE", purpose
+
+
+def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, str] | None:
+    def names(selected: Iterable[NodeStatus]) -> str:
+        return grouping.names(node.name for node in selected)
+
+    if nodes and all(node.state == "stopped" for node in nodes):
+        return "provision start", f"start {names(nodes)}, and wait until the cluster works"
+    if stopped := names(node for node in nodes if node.state != "running"):
+        return "provision up", f"start or create {stopped}, and install what is missing"
+    if silent := names(node for node in nodes if node.problem):
+        return "provision up", f"connect to {silent} over SSH, or show why that fails"
+    if incomplete := names(node for node in nodes if MISSING in (node.docker, node.consul)):
+        software = "Docker and Consul" if any(node.consul != "-" for node in nodes) else "Docker"
+        return "provision up", f"install {software} on {incomplete}"
+    if locked := names(node for node in nodes if node.swarm == "locked"):
+        return "provision swarm unlock", f"let {locked} back into the swarm"
+    if network.ports.name in failed:
+        return None  # `bootstrap` stops at blocked ports, and their findings have the fix.
+    if nodes and nodes[0].unformed:
+        return forming_step(nodes[0].unformed)
+    if nodes and all(node.is_new for node in nodes):
+        return "provision bootstrap", "form the Consul cluster and the swarm"
+    if new := names(node for node in nodes if node.is_new):
+        return "provision bootstrap", f"let {new} join the cluster"
+    if any(_is_repairable(name) for name in failed):
+        return "provision bootstrap", "start services, and let nodes join again"
+    return None
+
+
+def _is_repairable(check: str) -> bool:
+    unrepairable_checks = [
+        check.name
+        for check in (
+            *services.CHECKS,
+            *overlay.CHECKS,
+            *network.CHECKS,
+            *version_checks.CHECKS,
+            published.ports,
+            tls_checks.renewal,
+        )
+    ]
+    return check.startswith(("docker.", "consul.", "swarm.")) and check not in unrepairable_checks
+
+
+@dataclass(frozen=True, slots=True)
+class CheckStatus:
+    name: str
+    description: str
+    findings: Sequence[Finding]
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """The status of a cluster. It is ``healthy`` if every machine runs and every check passes.
+
+    Parameters:
+        certificates: the cluster's certificates, sorted by expiration date.
+        origin: the source of an imported cluster; None if this workspace created the cluster.
+        warnings: problems that do not make the cluster unhealthy.
+        services: the users' services; None if no manager lists them.
+    """
+
+    cluster: Cluster
+    nodes: Sequence[NodeStatus]
+    checks: Sequence[CheckStatus]
+    certificates: Sequence[docker_tls.Expiry]
+    origin: Origin | None = None
+    warnings: Sequence[str] = ()
+    services: Sequence[published.Service] | None = None
+
+    @property
+    def healthy(self) -> bool:
+        all_running = all(node.state == "running" for node in self.nodes)
+        return all_running and not any(check.findings for check in self.checks)
+
+    @property
+    def repair(self) -> tuple[str, str] | None:
+        """Return the command that repairs the cluster and its purpose; None if there is none."""
+        failed = {check.name for check in self.checks if check.findings}
+        return repair(self.nodes, failed, self.origin)
+
+
+def node_rows(cluster: Cluster) -> list[NodeStatus]:
+    """Return the declared nodes with the state of their machines. Only the driver is queried."""
+    states = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
+    rows = []
+    for declared in cluster.declaration.nodes:
+        endpoint = cluster.endpoints.get(declared.name)
+        node = cluster.declaration.resolve(declared, endpoint.cluster_address if endpoint else "-")
+        state = states.get(node.name)
+        rows.append(NodeStatus(node.name, node.address, state or "absent", node.roles))
+    return rows
+
+
+def status(workspace: Path, name: str) -> Status:
+    """Return the state of a cluster's machines, nodes and checks.
+
+    Raises:
+        UsageError: the cluster does not exist.
+    """
+    cluster = Cluster.open(workspace, name)
+    rows = node_rows(cluster)
+    any_running = any(row.state == "running" for row in rows)
+    # Never retry, so that `status` connects to each node only once.
+    unreachable = note_stopped(rows, UnreachableNodes(retry=math.inf))
+    checks: Sequence[CheckStatus] = ()
+    listed_services = None
+    with ExitStack() as stack:
+        view = cluster.view(
+            stack.enter_context(SessionPool()),
+            unreachable=unreachable,
+            more_sessions=lambda: stack.enter_context(SessionPool()),
+        )
+        if any_running:
+            pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
+            consul_checks = (*consul.checks(view.consul), catalog, version_checks.consul)
+            all_checks = (
+                *tls_checks.CHECKS,
+                version_checks.docker,
+                *(consul_checks if view.has_consul else ()),
+                *swarm.CHECKS,
+                *services.CHECKS,
+            )
+            listing = pool.submit(_list_services, view)
+            results = pool.map(lambda check: _check(view, check), all_checks)
+            rows = ask_nodes(view, rows)
+            listed_services, port_checks = listing.result()
+            checks = _without_unformed([*results, *port_checks], rows[0].unformed)
+            needs_repair = any(check.findings and _is_repairable(check.name) for check in checks)
+            declared = replace(view, variables=partial(declared_variables, cluster))
+            if needs_repair and (causes := network.find_blocked(declared)):
+                ports = CheckStatus(network.ports.name, network.ports.description, causes)
+                checks = [ports, *checks]
+    rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
+    expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
+    certificates = sorted(expiries, key=lambda expiry: expiry.days)
+    origin, warnings = origins.read(cluster.store), versions.warnings(cluster)
+    return Status(cluster, rows, checks, certificates, origin, warnings, listed_services)
+
+
+def _list_services(view: ClusterView) -> tuple[list[published.Service] | None, list[CheckStatus]]:
+    """Return the services and the check of their ports, from one attempt to connect."""
+    try:
+        listed = published.list_services(view)
+    except NoAnswer:
+        return None, []  # The check of the replicas asks the same manager, and reports this.
+    findings = list(published.dead_ports(listed))
+    return listed, [CheckStatus(published.ports.name, published.ports.description, findings)]
+
+
+def _without_unformed(checks: Sequence[CheckStatus], unformed: Sequence[str]) -> list[CheckStatus]:
+    """Replace all checks of each part that was never formed with a single one."""
+    return [
+        *(check for check in checks if check.name.partition(".")[0] not in unformed),
+        *(
+            CheckStatus(
+                f"{part}.formed", f"{PART_NAMES[part]} is formed", [not_formed(part, unformed)]
+            )
+            for part in unformed
+        ),
+    ]
+
+
+def note_stopped(rows: Sequence[NodeStatus], unreachable: UnreachableNodes) -> UnreachableNodes:
+    """Record the nodes whose machines are not running, so that no check waits for them."""
+    for row in rows:
+        if row.state != "running":
+            unreachable.note(row.name, f"its machine is {row.state}")
+    return unreachable
+
+
+def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]:
+    """Ask the Docker Engines and Consul agents of running nodes, and return the complete rows."""
+    nodes = {node.name: node for node in view.nodes}
+    running = [row.name in nodes and row.state == "running" for row in rows]
+    with ThreadPool(CHECKS_AT_ONCE) as pool:
+        rows = list(
+            pool.map(
+                lambda row, is_up: _ask_node(view, nodes[row.name], row) if is_up else row,
+                rows,
+                running,
+            )
+        )
+    unformed = _unformed_parts(view, rows)
+    return [replace(row, unformed=unformed) for row in rows]
+
+
+def _unformed_parts(view: ClusterView, rows: Sequence[NodeStatus]) -> tuple[str, ...]:
+    """Return the parts that were never formed. A manager that does not answer may have them."""
+    managers = [row for row in rows if row.roles.startswith("manager")]
+
+    def all_report(column: str, value: str) -> bool:
+        return all(getattr(row, column) == value for row in managers) and all(
+            getattr(row, column) in (value, MISSING, "-") for row in rows
+        )
+
+    is_unformed = {
+        "consul": all_report("consul", SILENT) and is_consul_unformed(view),
+        "swarm": all_report("swarm", "inactive"),
+    }
+    return tuple(part for part in is_unformed if managers and is_unformed[part])
+
+
+def _check(view: ClusterView, check: Check) -> CheckStatus:
+    return CheckStatus(check.name, check.description, check.findings(view))
+
+
+def _ask_node(view: ClusterView, node: Node, row: NodeStatus) -> NodeStatus:
+    """Ask a node's Docker Engine and Consul agent, and return its complete row."""
+    try:
+        info: dict[str, Any] = view.engine(node, "ask its Docker Engine").get("/info")
+        # "Debian GNU/Linux 12 (bookworm) (containerized)"
+        system = re.sub(r" GNU/Linux| *\([^)]*\)", "", str(info.get("OperatingSystem") or "-"))
+        member = info.get("Swarm") or {}
+        state = str(member.get("LocalNodeState"))
+        if state == "active":
+            state = "manager" if member.get("ControlAvailable") else "worker"
+        row = replace(row, system=system, docker=str(info.get("ServerVersion")), swarm=state)
+    except NoAnswer as error:
+        if error.finding.unreachable:
+            return replace(row, problem=error.finding.reason)
+        row = replace(row, docker=_missing_or_silent(view, node, "dockerd"))
+    if not node.consul:
+        return row
+    response = consul_api.request(view, node, "/v1/agent/self")
+    try:
+        config = json.loads(response.body)["Config"]
+        role = "server" if config["Server"] else "client"
+        return replace(row, consul=f"{config['Version']} {role}")
+    except (ValueError, KeyError, TypeError):
+        return replace(row, consul=_missing_or_silent(view, node, "consul"))
+
+
+def _missing_or_silent(view: ClusterView, node: Node, program: str) -> str:
+    """Return MISSING if a program that does not answer is not installed, otherwise SILENT."""
+    result = view.run(node, "sh", "-c", f"command -v {program} || echo missing")
+    return MISSING if result.stdout.strip() == "missing" else SILENT

@@ -1,0 +1,169 @@
+"""Clusters that exist for one test: their name, their declaration, and their removal."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import signal
+import sys
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from provision.cluster.act.creation import wait_for_interrupted_machines
+from provision.cluster.down import down
+from provision.cluster.model.request import DEFAULT_NODES
+from provision.cluster.project.project_file import FILE, ProjectFile
+from provision.errors import MachineError, ProvisionError
+from provision.machines.filelock import file_lock
+from provision.machines.store import ClusterStore
+from provision.terminal import clean
+
+ADDRESS_VARIABLES = ("ansible_host", "ansible_ssh_host", "ansible_connection")
+"""The variables that can send a node's tasks to another machine."""
+
+_OTHER_SERVERS = ("consul_statsd_address", "docker_cluster_store", *ADDRESS_VARIABLES)
+_JOIN_KEYS = ("retry_join", "retry_join_wan", "start_join", "start_join_wan", "primary_gateways")
+_ENGINE_OPTIONS = ("engine", "engine-certificates")
+_TERMINATION = (signal.SIGTERM, signal.SIGHUP)
+_LEASES = "throwaways"
+"""The workspace's folder with a file per throwaway cluster, which its process keeps locked."""
+
+_Handler = Callable[[int, FrameType | None], Any] | signal.Handlers
+
+
+@dataclass(slots=True)
+class Throwaway:
+    """The place of a throwaway cluster. Set ``is_kept`` to prevent its removal."""
+
+    store: ClusterStore
+    is_kept: bool = False
+
+
+@contextmanager
+def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Iterator[Throwaway]:
+    """Choose a random name, and remove the cluster that the block creates with that name.
+
+    In the block, SIGTERM and SIGHUP raise KeyboardInterrupt, unless the program handles or ignores
+    them. No signal but SIGKILL interrupts the removal. The clusters of processes that were killed
+    are removed first.
+
+    Parameters:
+        removing: called with the cluster's name before the removal.
+
+    Raises:
+        MachineError: the cluster could not be removed.
+    """
+    _remove_abandoned(workspace)
+    while (store := ClusterStore(workspace, f"test-{secrets.token_hex(5)}")).directory.exists():
+        pass
+    cluster = Throwaway(store)
+    fatal = [number for number in _TERMINATION if signal.getsignal(number) == signal.SIG_DFL]
+    with _handling(signal.default_int_handler, *fatal), _lease(store):
+        try:
+            yield cluster
+        finally:
+            # Programs that the driver starts inherit this, so Ctrl-C does not end them either.
+            with _handling(signal.SIG_IGN, signal.SIGINT, *_TERMINATION):
+                if not cluster.is_kept and store.directory.exists():
+                    removing(store.name)
+                    wait_for_interrupted_machines()
+                    _remove(store)
+                end_lease(store)
+
+
+def end_lease(store: ClusterStore) -> None:
+    """Keep later throwaways from removing a cluster."""
+    (store.root / _LEASES / store.name).unlink(missing_ok=True)
+
+
+@contextmanager
+def _lease(store: ClusterStore) -> Iterator[None]:
+    with ExitStack() as stack:
+        try:
+            for folder in (store.root, store.root / _LEASES):
+                folder.mkdir(parents=True, exist_ok=True, mode=0o755)
+            stack.enter_context(file_lock(folder / store.name, lambda holder: None))
+        except OSError as error:
+            raise ProvisionError(
+                f"cannot store a cluster in {store.root}: {error.strerror}",
+                hint="set PROVISION_DIR to a folder that you can write to",
+            ) from None
+        yield
+
+
+def _remove_abandoned(workspace: Path) -> None:
+    def skip(holder: str) -> None:
+        raise BlockingIOError
+
+    for lease in sorted((workspace / _LEASES).glob("test-" + "[0-9a-f]" * 10)):
+        store = ClusterStore(workspace, lease.name)
+        with suppress(OSError), lease.open() as seen, file_lock(lease, skip) as locked:
+            # file_lock creates the file anew if its owner has just ended the lease.
+            is_abandoned = os.path.sameopenfile(seen.fileno(), locked)
+            try:
+                if is_abandoned and store.directory.exists():
+                    sys.stderr.write(f"note: removing cluster {store.name} of a killed test\n")
+                    _remove(store)
+                end_lease(store)
+            except MachineError as error:
+                sys.stderr.write(clean(f"warning: {error.message}; {error.hint}") + "\n")
+
+
+@contextmanager
+def _handling(handler: _Handler, *numbers: int) -> Iterator[None]:
+    with ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            for number in numbers:
+                if signal.getsignal(number) is not None:  # Python cannot restore a handler in C.
+                    stack.callback(signal.signal, number, signal.signal(number, handler))
+        yield
+
+
+def _remove(store: ClusterStore) -> None:
+    try:
+        down(store.root, store.name, progress=lambda machine, line: None)
+    except ProvisionError as error:
+        raise MachineError(
+            f"cannot remove the throwaway cluster {store.name}: {error.message}",
+            hint=f"run `provision --cluster {store.name} down` to try again",
+        ) from error
+
+
+def declare(file: ProjectFile, options: Mapping[str, Any]) -> tuple[ProjectFile, list[str]]:
+    """Return the declaration of a throwaway cluster, and notes about what it omits.
+
+    It has the settings of provision.yaml, except those that refer to existing machines or networks.
+
+    Parameters:
+        options: the values of ``ClusterRequest`` that will override the declaration, or None.
+    """
+    shape, variables = dict(file.shape), dict(file.variables)
+    omitted = ["servers"] if file.servers else []
+    omitted += ["subnet"] if shape.pop("subnet", None) else []
+    omitted += [key for key in _OTHER_SERVERS if variables.pop(key, None)]
+    if isinstance(config := variables.get("consul_extra_config"), Mapping):
+        omitted += [key for key in _JOIN_KEYS if key in config]
+        variables["consul_extra_config"] = {k: v for k, v in config.items() if k not in _JOIN_KEYS}
+    is_static = file.driver == "static" or (bool(file.servers) and file.driver is None)
+    driver_options = {} if is_static else dict(file.driver_options)
+    omitted += [key for key in _ENGINE_OPTIONS if driver_options.pop(key, None)]
+
+    shape["nodes"] = options.get("nodes") or shape.get("nodes") or DEFAULT_NODES
+    if shape.get("managers", 0) > shape["nodes"]:
+        shape.pop("managers", None)
+    if options.get("release") or options.get("image"):
+        shape = {key: value for key, value in shape.items() if key not in ("release", "image")}
+    declaration = replace(
+        file,
+        shape=shape,
+        servers=(),
+        driver=None if is_static else file.driver,
+        driver_options=driver_options,
+        variables=variables,
+    )
+    return declaration, [f"the test does not use `{key}` of {FILE}" for key in omitted]

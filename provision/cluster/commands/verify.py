@@ -1,0 +1,154 @@
+"""`provision verify`: check that a cluster works."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from provision.access.agent_nodes import UnreachableNodes
+from provision.access.view import Finding
+from provision.cluster.cluster import Cluster
+from provision.cluster.commands.status import (
+    Explanations,
+    Fault,
+    NodeStatus,
+    ask_nodes,
+    node_rows,
+    note_stopped,
+)
+from provision.cluster.images.probe import build_probe_image
+from provision.cluster.survey.variables import declared_variables
+from provision.errors import ProvisionError, UsageError
+from provision.transport.pool import SessionPool
+
+if TYPE_CHECKING:
+    from provision.inventory import Inventory
+    from provision.verify.results import CheckResult
+    from provision.verify.run import Verdict
+
+
+def verify(
+    workspace: Path,
+    name: str,
+    *,
+    keyword: str | None = None,
+    junit: Path | None = None,
+    json_report: Path | None = None,
+    paths: Sequence[Path | str] = (),
+    started: Callable[[Mapping[str, int], Sequence[NodeStatus]], None] = lambda sizes, nodes: None,
+    report: Callable[[CheckResult], None] = lambda result: None,
+    tracebacks: bool = False,
+    all_pairs: bool = False,
+    builtin: bool = True,
+    groups: Sequence[str] = (),
+) -> Verdict:
+    """Check a cluster. ``provision.verify.run.verify`` describes the other parameters.
+
+    On GitHub Actions, failures of the tests in ``paths`` are also printed as annotations.
+
+    Parameters:
+        started: called before the checks, with the number of checks per area and the nodes' status.
+        all_pairs: test every pair of nodes, instead of a few peers per node.
+        builtin: run provision's own checks, too. Without them, nodes need no Docker or Consul.
+        groups: more groups that contain all nodes, for the tests in ``paths``. They are not stored.
+
+    Raises:
+        UsageError: the cluster or some of its machines do not exist, or no check was selected.
+    """
+    if not builtin and not paths:
+        raise UsageError(
+            "there is nothing to run without the built-in checks",
+            hint="name your own tests, as in `provision verify --no-builtin tests/`",
+        )
+    for group in groups:
+        if not re.fullmatch(r"\w[\w-]*", group) or group == "ungrouped":
+            raise UsageError(
+                f"cannot add the nodes to the group {group!r}",
+                hint="name one group, such as web; repeat --group for more",
+            )
+    cluster = Cluster.open(workspace, name)
+    cluster.require_machines()
+    rows = node_rows(cluster)
+    with ExitStack() as stack:
+        sessions = stack.enter_context(SessionPool())
+        view = cluster.view(
+            sessions,
+            unreachable=note_stopped(rows, UnreachableNodes()),
+            more_sessions=lambda: stack.enter_context(SessionPool()),
+        )
+        executor = ThreadPoolExecutor(1, thread_name_prefix="image")
+        answers = executor.submit(ask_nodes, view, rows)
+
+        def build_image() -> list[Finding]:
+            has_swarm = builtin and "swarm" not in answers.result()[0].unformed
+            return build_probe_image(cluster, view, sessions) if has_swarm else []
+
+        image_build = executor.submit(build_image)
+        # This imports pytest while the thread above connects to the nodes.
+        from provision.verify.run import AREAS
+        from provision.verify.run import verify as run_suite
+
+        nodes = answers.result()
+        explanations = Explanations(nodes)
+
+        def lasting_faults(check: str, subject: str) -> list[Fault]:
+            faults = explanations.faults(check.partition(".")[0], subject)
+            return [fault for fault in faults if fault.is_lasting]
+
+        swarm_faults = [
+            Finding(fault.node, fault.problem)
+            for node in nodes
+            for fault in lasting_faults("swarm", node.name)
+        ]
+        verdict = run_suite(
+            cluster.name,
+            replace(
+                view,
+                is_lasting=lambda check, subject: bool(lasting_faults(check, subject)),
+                unformed=nodes[0].unformed,
+                all_pairs=all_pairs,
+                variables=partial(declared_variables, cluster),
+            ),
+            areas=[area for area in AREAS if builtin and (area != "consul" or view.has_consul)],
+            prepare=lambda: swarm_faults or image_build.result(),
+            started=lambda sizes: started(sizes, nodes),
+            report=report,
+            keyword=keyword,
+            junit=junit,
+            json_report=json_report,
+            paths=paths,
+            tracebacks=tracebacks,
+            ssh_config=cluster.store.ssh_config,
+            inventory=partial(_inventory, cluster, [node.name for node in view.nodes], groups),
+        )
+        if os.environ.get("GITHUB_ACTIONS"):
+            _annotate(verdict.results)
+        image_build.result()
+        return verdict
+
+
+def _inventory(cluster: Cluster, nodes: Sequence[str], groups: Sequence[str]) -> Inventory:
+    inventory = cluster.inventory()
+    for group in groups:
+        inventory.add_group(group, nodes)
+    return inventory
+
+
+def _annotate(results: Sequence[CheckResult]) -> None:
+    """Print GitHub's annotations for the lines of users' tests that failed."""
+    from provision.report.ci_reports import Problems
+    from provision.verify.results import OwnFailure
+
+    problems = Problems(root=os.environ.get("GITHUB_WORKSPACE") or ".")
+    for result in results:
+        if isinstance(result, OwnFailure):
+            problems.add_error(ProvisionError(f"{result.title}\n{result.message}", at=result.at))
+    sys.stderr.write(problems.github_commands())

@@ -1,0 +1,1 @@
+"""Find machines, and reach them and their Docker Engines from this machine."""

@@ -1,0 +1,1 @@
+"""Copy the data of services between nodes, this machine and backups."""

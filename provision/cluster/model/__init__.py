@@ -1,0 +1,1 @@
+"""The declaration of a cluster, the requests that change it, and its rules. No node is asked."""

@@ -1,0 +1,257 @@
+"""Give adopted servers back when their cluster is removed. What was there before stays."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+
+from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.cluster import ownership
+from provision.cluster.act import port_restriction
+from provision.cluster.act.playbooks import run_playbooks
+from provision.cluster.cluster import Cluster
+from provision.cluster.operation import data_directory
+from provision.cluster.survey import owner
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.effects import volume_effect, volumes_on
+from provision.cluster.survey.model import NodeSurvey, Survey
+from provision.errors import ProvisionError
+from provision.machines.driver import ENGINE_PORT, Progress
+from provision.transport.session import Sessions
+from provision.verify.checks import consul_api
+
+_LEAVE_SWARM = "docker swarm leave --force"
+_STOP_CONSUL = "systemctl disable --now --quiet consul"
+_LEFTOVERS = {
+    "swarm": ("its part of the swarm", "systemctl stop docker.socket docker"),
+    "consul": ("Consul", "systemctl disable --now consul"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Departure:
+    """What happens to the servers of a cluster that is removed.
+
+    Parameters:
+        servers: the names of all servers.
+        commands: the commands with which each server leaves the swarm and Consul. Only servers
+            that answer and have the cluster's mark are listed; the others stay as they are.
+        formed: the servers on which the cluster alone has formed ``swarm`` and ``consul``.
+    """
+
+    survey: Survey
+    servers: Sequence[str]
+    commands: Mapping[str, Sequence[str]]
+    formed: Mapping[str, Collection[str]] = field(default_factory=dict)
+
+    @classmethod
+    def plan(
+        cls, cluster: Cluster, sessions: Sessions, survey: Survey, servers: Collection[str]
+    ) -> Departure:
+        """Decide what the servers leave. This changes nothing."""
+        marks = {
+            name: mark
+            for name, node in survey.nodes.items()
+            if owner.is_own(cluster, node) and (mark := owner.mark_of(node))
+        }
+        marked = [name for name in sorted(servers) if name in marks]
+        leaving: dict[str, list[str]] = {}
+        for part in owner.PARTS:
+            is_found = any(mark.parts.get(part) == owner.FOUND for mark in marks.values())
+            is_found |= part == "consul" and any(
+                node.consul.get("adopted") for node in survey.nodes.values()
+            )
+            own = [name for name in marked if marks[name].parts.get(part) == owner.OWN]
+            leaving[part] = [] if is_found else own
+        view = cluster.view(sessions)
+        commands = leaving_commands(view, marked, partial(data_directory, cluster), leaving=leaving)
+        return cls(survey, sorted(servers), commands, leaving)
+
+    @property
+    def losses(self) -> list[str]:
+        """Return what is deleted on the servers, as phrases."""
+        return [
+            text
+            for text, command in (
+                ("the swarm with its services, secrets and configs", _LEAVE_SWARM),
+                ("Consul's data", _STOP_CONSUL),
+            )
+            if self._running(command)
+        ]
+
+    def effects(self) -> Iterator[Effect]:
+        """Yield what is deleted and what stays."""
+        nodes = [self.survey.nodes[name] for name in self.servers if name in self.survey.nodes]
+        reason = "this cluster did not form it alone, or cannot tell"
+        if names := self._running(_LEAVE_SWARM):
+            yield Effect("delete", "the", "swarm", names, "with its services, secrets and configs")
+            yield from (Effect("delete", "service", entry.name) for entry in self.survey.services)
+        if names := ", ".join(node.name for node in nodes if self._stays_in_swarm(node)):
+            yield Effect("keep", "the", "swarm", names, reason)
+        if names := self._running(_STOP_CONSUL):
+            yield Effect("delete", "Consul's", "data", names, "all keys, services and tokens")
+        if names := ", ".join(node.name for node in nodes if self._keeps_consul(node)):
+            yield Effect("keep", "Consul's", "data", names, reason)
+        for node in nodes:
+            for volume in volumes_on(self.survey, node.name):
+                if volume.is_used:
+                    yield volume_effect("keep", volume)
+        for name in self.servers:
+            if name in self.survey.silent:
+                yield Effect("keep", "all", "data", name, "the server does not answer")
+
+    def carry_out(self, cluster: Cluster, sessions: Sessions, progress: Progress) -> set[str]:
+        """Let the servers leave, restore their Docker configuration, and remove their marks.
+
+        A server that fails keeps its mark, and does not stop the others.
+
+        Returns:
+            The names of the servers that have left the swarm or Consul.
+        """
+        view = cluster.view(sessions)
+
+        def leave(node: Node) -> Iterator[Finding]:
+            script = " && ".join(self.commands[node.name])
+            view.output(node, "sh", "-c", script, action="leave the cluster")
+            return iter(())
+
+        failed: dict[str, str] = {}
+        # Workers leave first: after an interruption, only a manager can tell whose swarm it is.
+        for role in ("worker", "manager"):
+            nodes = [n for n in view.nodes if n.swarm == role and self.commands.get(n.name)]
+            failed |= {finding.node: finding.reason for finding in view.for_each(nodes, leave)}
+        names = [name for name in self.commands if name not in failed]
+        self._restore_docker(cluster, sessions, names, progress)
+        port_restriction.remove(cluster, sessions, names, progress)
+        if names:
+            failed |= dict.fromkeys(ownership.clear_marks(cluster, sessions, names), "no answer")
+        failed |= {name: why for name, why in self.survey.silent.items() if name in self.servers}
+        for name, why in failed.items():
+            progress(
+                name,
+                f"warning: the server still belongs to the cluster ({why}); `provision cluster "
+                "reclaim` with its address manages it again",
+            )
+        for name in names:
+            self._warn_of_lost_keys(self.survey.nodes[name], progress)
+        stuck = {name for name in names if self._warn_of_leftovers(name, progress)}
+        return {name for name in names if self.commands[name] and name not in stuck}
+
+    def _warn_of_leftovers(self, name: str, progress: Progress) -> bool:
+        """Say which parts that the cluster formed stay on a server, and return whether any do."""
+        node = self.survey.nodes[name]
+        stays = {"swarm": self._stays_in_swarm(node), "consul": self._keeps_consul(node)}
+        parts = [part for part in owner.PARTS if stays[part] and name in self.formed.get(part, ())]
+        for part in parts:
+            title, command = _LEFTOVERS[part]
+            progress(
+                name,
+                f"warning: {title} was not stopped and keeps its data, because it does not answer "
+                f"or has members outside of this cluster; `{command}` on the server stops it",
+            )
+        return bool(parts)
+
+    def _restore_docker(
+        self, cluster: Cluster, sessions: Sessions, names: Sequence[str], progress: Progress
+    ) -> None:
+        """Restore the configuration, and restart only Engines on which nothing runs."""
+        idle = [name for name in names if self._is_idle(self.survey.nodes[name])]
+        busy = [n for n in names if n not in idle and self.survey.nodes[n].engine != "absent"]
+        for group in filter(None, (idle, busy)):
+            variables = {"docker_restart": group is idle}
+            try:
+                run_playbooks(
+                    cluster, ["docker_release"], sessions=sessions, variables=variables, limit=group
+                )
+            except ProvisionError as error:
+                progress("", f"warning: Docker's configuration was not restored: {error.message}")
+        for name in busy:
+            if self.survey.nodes[name].engine == "running":
+                progress(
+                    name,
+                    f"warning: Docker is in use and was not restarted, so port {ENGINE_PORT} stays "
+                    "open until you run `systemctl restart docker.socket docker` on the server",
+                )
+
+    def _warn_of_lost_keys(self, node: NodeSurvey, progress: Progress) -> None:
+        """Say where to find the keys of a swarm or Consul that outlasts the cluster's secrets."""
+        settings = ((node.swarm.get("Cluster") or {}).get("Spec") or {}).get("EncryptionConfig")
+        if self._stays_in_swarm(node) and (settings or {}).get("AutoLockManagers"):
+            progress(
+                node.name,
+                "warning: the swarm has autolock; run `docker swarm unlock-key` on the server and "
+                "save the key before Docker restarts",
+            )
+        if self._keeps_consul(node) and node.owner.get("consul"):
+            progress(
+                node.name,
+                "note: Consul keeps running; its gossip key and tokens are in "
+                "/etc/consul.d/consul.hcl on the Consul servers",
+            )
+
+    def _running(self, command: str) -> str:
+        """Return the names of the servers that run a command."""
+        return ", ".join(name for name, commands in self.commands.items() if command in commands)
+
+    def _stays_in_swarm(self, node: NodeSurvey) -> bool:
+        is_member = node.is_in_swarm or bool(node.owner.get("swarm"))
+        return is_member and _LEAVE_SWARM not in self.commands.get(node.name, ())
+
+    def _keeps_consul(self, node: NodeSurvey) -> bool:
+        has_consul = node.owner.get("consul") or node.consul.get("origin", "none") != "none"
+        return bool(has_consul) and _STOP_CONSUL not in self.commands.get(node.name, ())
+
+    def _is_idle(self, node: NodeSurvey) -> bool:
+        is_used = any(entry.is_running and not entry.service for entry in node.containers)
+        return node.engine == "running" and not is_used and not self._stays_in_swarm(node)
+
+
+def leaving_commands(
+    view: ClusterView,
+    servers: Collection[str],
+    data_directory: Callable[[Node], str],
+    *,
+    leaving: Mapping[str, Collection[str]] | None = None,
+) -> dict[str, list[str]]:
+    """Return the commands with which each server leaves the swarm and Consul.
+
+    Nobody leaves a swarm or Consul that also has nodes outside of this cluster.
+
+    Parameters:
+        leaving: the servers that may leave, for ``swarm`` and for ``consul``. The default is all.
+    """
+    nodes = [node for node in view.nodes if node.name in servers]
+    names = {node.name for node in view.nodes}
+    commands: dict[str, list[str]] = {node.name: [] for node in nodes}
+    in_swarm, in_consul = (
+        [node for node in nodes if leaving is None or node.name in leaving[part]]
+        for part in owner.PARTS
+    )
+
+    def leave_swarm(node: Node) -> Iterator[Finding]:
+        if swarm_of(view, node).get("NodeID") in members_by_id:
+            commands[node.name].append(_LEAVE_SWARM)
+        return iter(())
+
+    def leave_consul(node: Node) -> Iterator[Finding]:
+        agents = consul_api.json(view, node, "/v1/agent/members", action="list Consul's members")
+        if {agent["Name"] for agent in agents} <= names:
+            commands[node.name] += [
+                _STOP_CONSUL,
+                f"find {data_directory(node)} -mindepth 1 -delete",
+                "{ systemctl reset-failed --quiet consul || true; }",  # Consul exits with 1
+            ]
+        return iter(())
+
+    if in_swarm:
+        with suppress(NoAnswer):
+            members_by_id = {
+                member.id: member.name for member in members(view, answering_manager(view))
+            }
+            if set(members_by_id.values()) <= names:
+                view.for_each(in_swarm, leave_swarm)
+    view.for_each([node for node in in_consul if node.consul], leave_consul)
+    return commands

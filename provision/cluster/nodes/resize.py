@@ -1,0 +1,167 @@
+"""Change the CPUs and the memory of existing numbered nodes, if their driver can.
+
+Containers and stopped machines change in place. Running VMs restart, one at a time.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from provision.access.view import ClusterView
+from provision.cluster.cluster import Cluster
+from provision.cluster.credentials import docker_tls
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.operation import PRECHECK_TIMEOUT, SETTLE_TIMEOUT, Operation
+from provision.cluster.survey.changes import Change
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import fates
+from provision.cluster.swarm.comeback import interrupted
+from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.restart import in_restart_order, out_of_service, resume
+from provision.errors import MachineError, UsageError
+from provision.machines.composite import CompositeDriver
+from provision.machines.docker.limits import require_memory
+from provision.machines.driver import Machine, MachineState, Progress, ResizingDriver
+from provision.transport.session import Sessions
+from provision.verify.checks.base import Check
+from provision.waiting import attempts
+
+_USED_MIB = '/^MemTotal:/ { all = $2 } /^MemAvailable:/ { printf "%d", (all - $2) / 1024 }'
+
+
+def resizing_driver(cluster: Cluster) -> ResizingDriver | None:
+    """Return the driver of the numbered nodes, or None if it cannot resize them."""
+    driver: object = cluster.driver
+    if isinstance(driver, CompositeDriver):
+        driver = driver.main
+    return driver if isinstance(driver, ResizingDriver) else None
+
+
+def needs_restart(cluster: Cluster) -> bool:
+    """Return whether the driver can resize only stopped machines."""
+    return bool(getattr(resizing_driver(cluster), "resize_needs_restart", False))
+
+
+def changes(cluster: Cluster, machines: Sequence[Machine], request: ClusterRequest) -> list[Change]:
+    """Return a change for each machine that does not have the requested size.
+
+    The machines are compared, and not the stored declaration, so that an interrupted command can
+    be run again. Without a requested size, limits that somebody has set by hand stay.
+
+    Raises:
+        UsageError: the machines would not fit on their host, or one uses too much memory.
+    """
+    driver = resizing_driver(cluster)
+    if driver is None or (request.cpus is None and request.memory is None):
+        return []
+    declared = {node.name: node for node in cluster.declaration.numbered if not node.is_server}
+    result = []
+    for machine in machines:
+        if (node := declared.get(machine.name)) is None:
+            continue
+        texts = []
+        if machine.cpus and not math.isclose(machine.cpus, node.cpus, abs_tol=1e-6):
+            texts.append(f"CPUs {machine.cpus:g} -> {node.cpus:g}")
+        if machine.memory and machine.memory != node.memory:
+            texts.append(f"memory {machine.memory} -> {node.memory} MiB")
+        if texts and needs_restart(cluster) and machine.state is MachineState.RUNNING:
+            details = f"{', '.join(texts)}; the machine restarts"
+            result.append(Change("resize", node.name, details, program="machine"))
+        elif texts:
+            result.append(Change("resize", node.name, ", ".join(texts)))
+    if result:
+        driver.check_resize(cluster.spec, [node.spec() for node in declared.values()])
+    return result
+
+
+def refuse_too_small(
+    cluster: Cluster, sessions: Sessions, survey: Survey, machines: Sequence[Machine]
+) -> None:
+    """Raise UsageError if what runs on these VMs could not start again with the declared size."""
+    for machine in machines:
+        if machine.name not in survey.nodes:
+            continue
+        spec = cluster.declaration.node(machine.name).spec()
+        tasks = [fate.task for fate in fates(survey, machine.name)]
+        if spec.cpus < (cpus := sum(task.cpus for task in tasks) / 1e9):
+            raise UsageError(
+                f"the tasks on {spec.name} reserve {cpus:g} CPUs, so they could not start again "
+                f"with {spec.cpus:g}",
+                hint=f"set cpus to at least {math.ceil(cpus)}, or lower the reservations first",
+            )
+        if spec.memory < (machine.memory or 0):
+            node = cluster.node(spec.name)
+            used = cluster.view(sessions).run(node, "awk", _USED_MIB, "/proc/meminfo").stdout
+            reserved = sum(task.memory for task in tasks) >> 20
+            require_memory(spec, max(int(used) if used.isdecimal() else 0, reserved))
+
+
+def apply(cluster: Cluster, names: Collection[str], progress: Progress) -> None:
+    """Give machines their declared size in place."""
+    if driver := resizing_driver(cluster):
+        for name in names:
+            driver.resize(cluster.spec, cluster.declaration.node(name).spec())
+            progress(name, "resized")
+
+
+def apply_with_restarts(
+    operation: Operation, names: Collection[str], *, new: Collection[str], wait: float
+) -> None:
+    """Stop, resize and start one machine after another, and finish an interrupted restart.
+
+    A cluster may be unhealthy because it is too small. The next machine therefore waits only for
+    the checks that passed before.
+
+    Parameters:
+        new: the nodes that have not joined the cluster yet.
+        wait: the same as for ``out_of_service``.
+
+    Raises:
+        MachineError: a machine or its tasks do not come back. Later machines are unchanged.
+        NoAnswer: a node does not answer.
+    """
+    cluster = operation.cluster
+    unfinished = interrupted(operation.view)
+    if resized := [node.name for node in unfinished if node.name not in names]:
+        resume(operation, resized)
+    if not names:
+        return
+    checks = _passing_checks(operation, new)
+    nodes = [cluster.node(name) for name in names]
+    for node in in_restart_order(nodes, look_at(operation, names), unfinished):
+        with out_of_service(operation, node, wait=wait):
+            operation.progress(f"{node.name}: shutting down")
+            operation.sessions.reset(cluster.target(node.name))
+            cluster.driver.stop(cluster.spec, node.name)
+            apply(cluster, [node.name], lambda machine, line: None)
+            operation.progress(f"{node.name}: starting with its new size")
+            cluster.endpoints[node.name] = cluster.driver.start(cluster.spec, node.name)
+            cluster.save()
+        operation.progress(f"note: {node.name}: resized")
+        for check in checks:
+            operation.progress(f"waiting: {check.description}")
+            if findings := check.settle(_view_without(operation, new), SETTLE_TIMEOUT):
+                raise MachineError(
+                    f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after this node's restart:"
+                    + "".join(f"\n  {finding}" for finding in findings),
+                    host=node.name,
+                    hint="run `provision status` for details; once it passes, run the same "
+                    "command again for the remaining machines",
+                )
+    docker_tls.ensure(cluster)  # A machine may have another address now.
+
+
+def _passing_checks(operation: Operation, new: Collection[str]) -> list[Check]:
+    """Return the checks that pass. Machines that have just started get time to rejoin."""
+    checks = failing = operation.checks()
+    for _ in attempts(PRECHECK_TIMEOUT, 1):
+        if not (failing := [c for c in failing if c.findings(_view_without(operation, new))]):
+            break
+    return [check for check in checks if check not in failing]
+
+
+def _view_without(operation: Operation, names: Collection[str]) -> ClusterView:
+    view = operation.view
+    return replace(view, nodes=[node for node in view.nodes if node.name not in names])

@@ -1,0 +1,1 @@
+"""Plan: compare the survey with the declaration, and list what `up` has to change."""

@@ -1,0 +1,106 @@
+"""Select the driver of `up`. A cluster can change its driver only while it has no machines."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.model.declaration import Declaration
+from provision.errors import MachineError, UsageError
+from provision.machines import subnets
+from provision.machines.driver import INCOMPLETE
+from provision.machines.registry import choose_driver, get_driver
+from provision.machines.store import ClusterState, ClusterStore
+
+_SUBNET_DRIVERS = (None, "docker", "vagrant")
+"""The drivers that derive the address of a machine from its index. None selects one of them."""
+
+
+@dataclass(frozen=True, slots=True)
+class DriverChoice:
+    """The driver of a cluster.
+
+    Parameters:
+        reason: why ``auto`` has selected it.
+        abandoned: an attempt with another driver or other options, which finished no machine.
+    """
+
+    driver: str
+    reason: str = ""
+    abandoned: Cluster | None = None
+
+
+def select_driver(
+    store: ClusterStore,
+    state: ClusterState | None,
+    declaration: Declaration,
+    driver: str | None,
+    options: Mapping[str, str],
+) -> DriverChoice:
+    """Return the cluster's driver.
+
+    Parameters:
+        driver: the driver that the user requested; None or ``auto`` for any.
+        options: the driver options that the user gave.
+
+    Raises:
+        UsageError: another driver has created machines, or no driver works.
+    """
+    requested = None if driver == "auto" else driver
+    if declaration.numbered and (requested or (state and state.driver)) in _SUBNET_DRIVERS:
+        subnets.require_room(declaration.subnet, declaration.numbered[-1].index)
+    if state is None or (state.driver == "static" and not state.machines):
+        return DriverChoice(*_new_driver(declaration, requested, options))
+    if state.machines:
+        return _kept_driver(state, requested)
+    # The state omits machines that failed to start, although they may hold data.
+    previous = Cluster.from_state(store, state)
+    try:
+        machines = [m for m in previous.driver.machines(previous.spec) if m.driver == state.driver]
+    except MachineError:
+        if previous.driver.check():  # a driver that cannot work must not block all others
+            return DriverChoice(*_new_driver(declaration, requested, options))
+        raise
+    if any(machine.detail != INCOMPLETE for machine in machines):
+        return _kept_driver(state, requested)
+    name, reason = _new_driver(
+        declaration, requested or (state.driver if machines else None), options
+    )
+    is_same = name == state.driver and options.items() <= state.driver_options.items()
+    return DriverChoice(name, reason, None if is_same else previous)
+
+
+def remove_failed_attempt(cluster: Cluster) -> None:
+    """Remove the incomplete VMs of a cluster that has no finished machine, and their network."""
+    driver = get_driver(cluster.driver.name, cluster.driver_options)
+    if driver.name != "vagrant":  # the volumes of removed containers may hold data
+        return
+    for name in cluster.declaration.names:
+        driver.destroy(cluster.spec, name)
+    driver.cleanup(cluster.spec)
+
+
+def _kept_driver(state: ClusterState, requested: str | None) -> DriverChoice:
+    if requested not in (None, state.driver):
+        raise UsageError(
+            f"the driver '{state.driver}' created the cluster's machines, not '{requested}'",
+            hint="omit --driver, or give the new cluster another name with --cluster",
+        )
+    return DriverChoice(state.driver)
+
+
+def _new_driver(
+    declaration: Declaration, requested: str | None, options: Mapping[str, str]
+) -> tuple[str, str]:
+    if requested == "static" and declaration.numbered:
+        raise UsageError(
+            "the static driver creates no machines",
+            hint="run `provision up user@address ...` with existing servers",
+        )
+    if requested:
+        return requested, ""
+    if not declaration.numbered and (first := declaration.nodes[0].driver):
+        return first, ""
+    specs = [node.spec() for node in declaration.numbered]
+    return choose_driver(specs, declaration.subnet, options)

@@ -1,0 +1,453 @@
+"""Look at a cluster, and plan the changes that `up` and `bootstrap` would make.
+
+These are the first two steps of `up`, and all that `plan` does. They change nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from provision.cluster import servers
+from provision.cluster.act import port_restriction
+from provision.cluster.cluster import Cluster
+from provision.cluster.data import saved_volumes
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.model.request import ClusterRequest
+from provision.cluster.model.shape import Shape, request_of
+from provision.cluster.nodes import resize
+from provision.cluster.planning import inventory_plan
+from provision.cluster.planning.driver_choice import DriverChoice, select_driver
+from provision.cluster.planning.dry_run import changed_variables, playbook_changes
+from provision.cluster.planning.without_consul import (
+    refuse_dependent_settings,
+    refuse_running_agents,
+)
+from provision.cluster.project.project_file import FILE, ProjectFile
+from provision.cluster.survey import (
+    addresses,
+    effects,
+    host_names,
+    network,
+    owner,
+    restart,
+    swarm,
+    system,
+    versions,
+)
+from provision.cluster.survey.addresses import ServerAddresses
+from provision.cluster.survey.changes import Change, Effect
+from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
+from provision.cluster.survey.model import Survey
+from provision.errors import ProvisionError
+from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
+from provision.machines.store import ClusterStore
+from provision.terminal import quantity
+from provision.transport.pool import SessionPool
+from provision.transport.session import Sessions
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The changes that bring a cluster to a new declaration, in order.
+
+    Parameters:
+        old: the current declaration; None if the cluster has no machines.
+        effects: the volumes, containers and services that stop, move or are deleted.
+        variables: the old and new value of each variable that changes.
+        addresses: the addresses of each existing server that answered.
+        warnings: what users have to know about the addresses that this plan selects.
+        failures: the errors of the new servers that `up` would refuse.
+    """
+
+    old: Declaration | None
+    new: Declaration
+    changes: Sequence[Change]
+    effects: Sequence[Effect] = ()
+    variables: Mapping[str, tuple[Any, Any]] = field(default_factory=dict)
+    addresses: Sequence[ServerAddresses] = ()
+    warnings: Sequence[str] = ()
+    failures: Mapping[str, ProvisionError] = field(default_factory=dict)
+
+    @property
+    def before(self) -> Shape | None:
+        """Return ``old`` in the form that programs know from the result of ``up``."""
+        return Shape.of(self.old) if self.old else None
+
+    @property
+    def after(self) -> Shape:
+        """Return ``new`` in the form that programs know from the result of ``up``."""
+        return Shape.of(self.new)
+
+    @property
+    def reduces(self) -> bool:
+        """Return whether a node is demoted or removed."""
+        return any(change.verb in ("demote", "remove") for change in self.changes)
+
+    @property
+    def needs_approval(self) -> bool:
+        """Return whether nodes are reduced, or begin or cease to follow an inventory."""
+        return self.reduces or bool(self.nodes(inventory_plan.APPLY))
+
+    def nodes(self, verb: str) -> list[str]:
+        """Return the names of the nodes with this kind of change."""
+        return [change.node for change in self.changes if change.verb == verb]
+
+    @property
+    def reboots(self) -> list[str]:
+        """Return the names of the nodes whose machines restart."""
+        return [change.node for change in self.changes if change.program == "machine"]
+
+    def cost(self) -> str:
+        """Return how the number of tolerated failures changes, or "" if it stays the same."""
+        if self.old is None or len(self.old.managers) == len(self.new.managers):
+            return ""
+        old, new = len(self.old.managers), len(self.new.managers)
+        subject = "managers" + (
+            ", which are also the Consul servers" if self.new.has_consul else ""
+        )
+        return (
+            f"{subject}: {old} -> {new}; tolerated failures: {(old - 1) // 2} -> {(new - 1) // 2}"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """A plan, and what `up` needs to carry it out.
+
+    Parameters:
+        cluster: the cluster with its new declaration. It is not saved yet.
+        present: the cluster as it is saved; None if it is new.
+        specs: the machines. A new server's has the host key with which it was surveyed.
+        failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
+    """
+
+    plan: Plan
+    survey: Survey
+    cluster: Cluster
+    present: Cluster | None
+    choice: DriverChoice
+    specs: Sequence[MachineSpec]
+    failures: Mapping[str, ProvisionError]
+
+
+def plan(
+    workspace: Path,
+    name: str,
+    options: ClusterRequest | Mapping[str, Any],
+    project: ProjectFile | None = None,
+    *,
+    driver: str | None = None,
+    driver_options: Mapping[str, str] | None = None,
+    install: bool = True,
+    variables: Mapping[str, Any] | None = None,
+    progress: Progress = lambda machine, line: None,
+) -> Plan:
+    """Return the changes that `up` would make with the same arguments.
+
+    If all machines stay as they are, the plan also contains the changes of `bootstrap`.
+
+    Raises:
+        UsageError: `up` would refuse.
+    """
+    with SessionPool() as sessions:
+        proposal = propose(
+            ClusterStore(workspace, name),
+            request_of(options, name),
+            sessions,
+            driver=driver,
+            driver_options=driver_options or {},
+            install=install,
+            project=project,
+            variables=variables,
+            progress=progress,
+        )
+        result = with_dry_run(proposal, sessions) if install else proposal.plan
+        return replace(result, failures=proposal.failures)
+
+
+def propose(
+    store: ClusterStore,
+    request: ClusterRequest,
+    sessions: Sessions,
+    *,
+    driver: str | None,
+    driver_options: Mapping[str, str],
+    install: bool,
+    project: ProjectFile | None,
+    variables: Mapping[str, Any] | None,
+    progress: Progress = lambda machine, line: None,
+) -> Proposal:
+    """Survey the nodes and the new servers, and plan the way to the declared cluster.
+
+    The parameters are those of ``up``.
+
+    Raises:
+        UsageError: the request is impossible, or would do harm.
+    """
+    state = store.read()
+    if store.imported.exists():  # Its machines are servers here, whichever driver created them.
+        driver, driver_options = None, {}
+    present = Cluster.from_state(store, state) if state else None
+    request = replace(request, can_resize=bool(present and resize.resizing_driver(present)))
+    declaration, request = inventory_plan.declare(store, state, request)
+    servers.require_free(store, declaration.servers)
+    choice = select_driver(store, state, declaration, driver, driver_options)
+    kept_options = state.driver_options if state and state.driver == choice.driver else {}
+    cluster = Cluster.declared(
+        store, state, declaration, choice.driver, {**kept_options, **driver_options}
+    )
+    cluster.use_settings(project, variables)
+    refuse_dependent_settings(cluster)
+
+    machines = _machines(present, cluster)
+    resizes = resize.changes(cluster, machines, request) if present else []
+    new_servers, failures = servers.find_new(cluster, _drivers_view(cluster), progress)
+    preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
+    endpoints, skip = split_by_state(cluster.endpoints, machines)
+    skip = {name: reason for name, reason in skip.items() if name not in new_servers}
+    survey_nodes = partial(
+        look,
+        preview,
+        sessions,
+        parts=PARTS if install else ("engine", "owner", "network"),
+        skip=skip | {name: error.message for name, error in failures.items()},
+        endpoints=endpoints | new_servers,
+        new=new_servers,
+    )
+    survey = system.settled(survey_nodes, progress, preview) if install else survey_nodes()
+    survey = _with_unclaimed_servers(survey, cluster)
+    if install:
+        failures |= {n: e for n, e in servers.unknown(cluster, survey).items() if n in new_servers}
+    host_names.adapt(preview, survey, present)
+    swarm.adapt(preview, survey, request)
+    owner.refuse(preview, survey)  # The addresses of another cluster's node do not matter.
+    server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
+    refuse(preview, survey, install=install)
+    inventory_plan.refuse(present, preview, survey)
+    restarting = {change.node for change in resizes if change.program}
+    resize.refuse_too_small(
+        preview, sessions, survey, [m for m in machines if m.name in restarting]
+    )
+
+    states = {machine.name: machine.state for machine in machines} if present else {}
+    before = present.declaration if present and (present.endpoints or states) else None
+    cluster.declaration = preview.declaration
+    result = compare(before, cluster.declaration, states)
+    if present and before and before.has_consul and not cluster.has_consul:
+        refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
+    if present and (leaving := result.nodes("remove")):
+        survey = with_disks(survey, present, machines, leaving)
+        effects.refuse_stranded(survey, leaving)
+        losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
+        result = replace(result, effects=losses)
+    changes = [_with_contents(change, survey) for change in result.changes]
+    changes += resizes
+    changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
+    for section in SECTIONS.values() if install else [owner]:
+        changes += section.changes(preview, survey)
+    changes += addresses.changes(preview, survey, cluster.endpoints)
+    if install:
+        changes += port_restriction.changes(preview, survey)
+        selected = [server for server in server_addresses if server.reason]
+        is_restricted = port_restriction.is_on(preview, survey)
+        warnings = network.warnings(preview, survey, selected, is_restricted=is_restricted)
+        result = replace(result, warnings=list(warnings))
+    ignored = inventory_plan.warnings(preview, request)
+    result = replace(result, warnings=[*ignored, *result.warnings])
+    result = _with_changes(replace(result, changes=[], addresses=server_addresses), changes, survey)
+    specs = [
+        replace(spec, options={**spec.options, "host-key": new_servers[spec.name].host_keys[0]})
+        if spec.name in new_servers
+        else spec
+        for spec in cluster.declaration.specs()
+    ]
+    specs = [_with_addresses(spec, preview) for spec in specs]
+    return Proposal(result, survey, cluster, present, choice, specs, failures)
+
+
+def _with_addresses(spec: MachineSpec, preview: Cluster) -> MachineSpec:
+    """Return a server's description with the addresses that its driver has to store."""
+    endpoint = preview.endpoints.get(spec.name)
+    if endpoint is None or not preview.declaration.node(spec.name).is_server:
+        return spec
+    options = {
+        "cluster-address": endpoint.cluster_address,
+        "listen-address": endpoint.listen_address,
+    }
+    return replace(spec, options={**spec.options, **options})
+
+
+def refuse(cluster: Cluster, survey: Survey, *, install: bool = True) -> None:
+    """Raise an error if the surveyed nodes must not become, or stay, part of the cluster."""
+    owner.refuse(cluster, survey)
+    if install:
+        host_names.refuse(cluster, survey)
+        for section in SECTIONS.values():
+            if section is not owner:
+                section.refuse(cluster, survey)
+
+
+def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
+    """Return the plan with the changes that the playbooks report in check mode.
+
+    This takes about as long as the playbooks themselves, and never leads to a refusal.
+    """
+    result, present = proposal.plan, proposal.present
+    if present is None:
+        return result
+    has_consul, store = result.new.has_consul, present.store
+    verbs = ("create", "adopt", "start", "remove")
+    busy_nodes = {name for verb in verbs for name in result.nodes(verb)}
+    nodes = [node.name for node in present.nodes if node.name not in busy_nodes]
+    # The stored inventory describes the present declaration, so the playbooks run on that.
+    cluster = inventory_plan.carry(present, proposal.cluster)
+    cluster.use_settings(
+        proposal.cluster.project, {**proposal.cluster.variables, "consul_enabled": has_consul}
+    )
+    differences = [Change("version", *pair) for pair in versions.differences(cluster, nodes)]
+    changes: list[Change] = []
+    if nodes:
+        changes += playbook_changes(cluster, sessions, nodes, ["install"], "configure")
+    is_same = not any(map(result.nodes, (*verbs, "promote", "demote")))
+    if nodes and is_same and has_consul == present.has_consul:
+        # Skip Consul on an imported cluster: it lacks the server keys that the playbook copies.
+        parts = ["consul", "swarm"] if has_consul and not store.imported.exists() else ["swarm"]
+        changes += playbook_changes(cluster, sessions, nodes, parts, "update")
+    changes += [*_switches(cluster, result.new), *differences]
+    result = _with_changes(result, changes, proposal.survey)
+    variables = changed_variables(present, proposal.cluster) if result.changes else {}
+    return replace(result, variables=variables)
+
+
+def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
+    """Return a plan with more changes, and with the effects of their restarts of Docker."""
+    all_changes, all_effects = list(plan.changes), list(plan.effects)
+    for change in changes:
+        restarts = {(other.node, other.program) for other in all_changes if other.program}
+        if (change.node, change.program) in restarts or change in all_changes:
+            continue
+        all_changes.append(change)
+        if change.program in ("docker", "machine"):
+            all_effects += restart.of_restart(survey, [change.node])
+            all_effects += effects.of_temporary_containers(survey, change.node)
+    return replace(plan, changes=all_changes, effects=list(dict.fromkeys(all_effects)))
+
+
+def _with_unclaimed_servers(survey: Survey, cluster: Cluster) -> Survey:
+    """Count stored servers as new until they have a mark, as after ``up --no-install``."""
+    if cluster.store.imported.exists():
+        return survey
+    names = {node.name for node in cluster.declaration.servers}
+    unclaimed = {
+        name: replace(node, is_new=True)
+        for name, node in survey.nodes.items()
+        if name in names and owner.mark_of(node) is None
+    }
+    return replace(survey, nodes={**survey.nodes, **unclaimed})
+
+
+def _machines(present: Cluster | None, cluster: Cluster) -> list[Machine]:
+    """Return the existing machines. Raises UsageError if they belong to another workspace."""
+    if present is not None:
+        return present.driver.machines(present.spec)
+    return cluster.driver.machines(_drivers_view(cluster))
+
+
+def _drivers_view(cluster: Cluster) -> ClusterSpec:
+    """Return the cluster's description for drivers, without creating its key and its ID."""
+    store = cluster.store
+    identity = store.ensure_identity() if store.identity_file.exists() else "new"
+    return ClusterSpec(
+        store.name, store.directory, "", store.private_key, None, cluster.driver_options, identity
+    )
+
+
+def _with_contents(change: Change, survey: Survey) -> Change:
+    """Return a change that says what a server holds, if it adopts one."""
+    node = survey.nodes.get(change.node)
+    if change.verb != "adopt":
+        return change
+    if reason := survey.why_unknown(change.node):
+        return replace(change, details=f"{change.details}; its contents are unknown: {reason}")
+    counts = {"container": len(node.containers), "volume": len(node.volumes)} if node else {}
+    if texts := [quantity(count, kind) for kind, count in counts.items() if count]:
+        return replace(change, details=f"{change.details}; keeps its {' and '.join(texts)}")
+    return change
+
+
+def _undeclared(cluster: Cluster, request: ClusterRequest) -> Iterator[Change]:
+    """Yield the cluster's servers that are missing among the servers of ``provision.yaml``."""
+    declared_names = {node.name for node in request.named}
+    for name in servers.names(cluster) if cluster.project.servers and declared_names else ():
+        if name not in declared_names:
+            yield Change(
+                "undeclared",
+                name,
+                f"is no longer in {FILE}, but stays a member; run `provision node remove {name}` "
+                "to remove it",
+            )
+
+
+def _switches(cluster: Cluster, after: Declaration) -> Iterator[Change]:
+    """Yield the switches that `up` stores and `bootstrap` applies.
+
+    A dry run does not find them, because its inventory still has the old values.
+    """
+    before = cluster.declaration
+    switches = [
+        ("autolock", bool(before.autolock), bool(after.autolock)),
+        ("draining of managers", before.drain_managers, after.drain_managers),
+    ]
+    if after.has_consul:
+        switches += [
+            ("Consul's TLS and ACLs", not before.insecure_consul, not after.insecure_consul)
+        ]
+    texts = [f"turn {name} {'on' if new else 'off'}" for name, old, new in switches if old != new]
+    for node in cluster.nodes:
+        if texts and node.swarm == "manager":
+            yield Change("configure", node.name, "store the new settings")
+            yield Change("update", node.name, ", ".join(texts))
+
+
+def compare(
+    before: Declaration | None, after: Declaration, states: Mapping[str, MachineState]
+) -> Plan:
+    """Return the changes of machines and roles that lead from one declaration to another.
+
+    Parameters:
+        states: the states of the machines that exist.
+    """
+    changes = []
+    if before is not None:
+        staying = [
+            (node, after.node(node.name)) for node in before.nodes if node.name in after.names
+        ]
+        promoted = [new.name for old, new in staying if new.is_manager and not old.is_manager]
+        demoted = [new.name for old, new in staying if old.is_manager and not new.is_manager]
+        leaving = [node for node in before.nodes if node.name not in after.names]
+        has_consul = before.has_consul and after.has_consul
+        server, client = (", Consul server", ", Consul client") if has_consul else ("", "")
+        removal = (
+            f"drain, leave swarm{' and Consul' if has_consul else ''}, destroy with its volumes"
+        )
+        # In this order, each step keeps the quorum, and the command can be run again after it.
+        changes += [Change("promote", n, f"worker -> manager{server}") for n in promoted]
+        changes += [Change("demote", n, f"manager -> worker{client}") for n in demoted[::-1]]
+        changes += [
+            Change("remove", node.name, f"demote, {removal}" if node.is_manager else removal)
+            for node in sorted(leaving, key=lambda node: (node.is_manager, -node.index))
+        ]
+        if before.has_consul != after.has_consul:
+            switch = "add Consul" if after.has_consul else "stop managing Consul; its data stays"
+            changes += [Change("configure", new.name, switch) for _, new in staying]
+    for node in after.nodes:
+        state, roles = states.get(node.name), after.resolve(node).roles
+        if state is None:
+            changes.append(Change("adopt" if node.is_server else "create", node.name, roles))
+        elif state is not MachineState.RUNNING:
+            changes.append(Change("start", node.name, f"{roles}; its machine is {state}"))
+    return Plan(before, after, changes)

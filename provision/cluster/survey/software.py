@@ -1,0 +1,94 @@
+"""Find out which Consul and Docker a node has installed, and where they came from."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from provision.access.view import ClusterView, Finding, Node
+from provision.cluster.model.upgrade_path import VERSION, numbers
+from provision.resources import resource
+from provision.terminal import clean
+
+# The roles write the reason for a fallback to these files before they install Debian's package.
+SURVEY_SCRIPT = """
+echo "consul=$(consul version 2>/dev/null | head -n 1)"
+echo "consul_path=$(command -v consul)"
+echo "consul_fallback=$(head -n 1 /var/lib/provision/consul-fallback 2>/dev/null)"
+echo "docker=$(dockerd --version 2>/dev/null)"
+echo "docker_fallback=$(head -n 1 /etc/docker/provision-fallback 2>/dev/null)"
+dpkg-query -W -f '${Package}=${db:Status-Status}\\n' docker.io docker-ce 2>/dev/null || true
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """An installed program. All fields are "" if it is not installed.
+
+    Parameters:
+        source: a value of ``consul_source`` or ``docker_source``; "" if it is unknown.
+        fallback: the reason why Debian's package replaced the vendor's release; otherwise "".
+    """
+
+    version: str = ""
+    source: str = ""
+    fallback: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Software:
+    """The programs of one node or image."""
+
+    consul: Program = Program()
+    docker: Program = Program()
+
+    @classmethod
+    def parse(cls, output: str) -> Software:
+        """Read the output of SURVEY_SCRIPT."""
+        values = dict(line.partition("=")[::2] for line in output.splitlines())
+
+        def program(name: str, version: str, source: str) -> Program:
+            # The reason is stored in the inventory, where braces would begin a template.
+            reason = re.sub(r"[{}]", "", clean(values.get(f"{name}_fallback", "")))[:300]
+            return Program(version, source, reason if source == "distribution" else "")
+
+        consul = docker = Program()
+        if match := re.match(rf"Consul v({VERSION.pattern})", values.get("consul", "")):
+            # HashiCorp's own package has the same path, but no distribution has a newer version.
+            is_package = values.get("consul_path") in ("/usr/bin/consul", "/bin/consul")
+            is_package = is_package and numbers(match[1]) < (1, 9)
+            consul = program("consul", match[1], "distribution" if is_package else "release")
+        if match := re.match(r"Docker version (\d+(?:\.\d+)*)", values.get("docker", "")):
+            sources = {"docker.io": "distribution", "docker-ce": "docker-ce"}
+            source = next((s for name, s in sources.items() if values.get(name) == "installed"), "")
+            docker = program("docker", match[1], source)
+        return cls(consul, docker)
+
+    @property
+    def fallbacks(self) -> list[str]:
+        """Return the reasons for all fallbacks."""
+        return [program.fallback for program in (self.consul, self.docker) if program.fallback]
+
+
+def is_consul_unused(view: ClusterView) -> bool:
+    """Return whether all nodes answer, and none runs a Consul agent or has the data of one."""
+    script = resource("playbooks", "roles", "consul", "files", "is-unused").read_text("utf-8")
+    return all(
+        view.run(node, "sh", "-c", script).stdout.strip() == "unused"
+        for node in view.nodes
+        if node.consul
+    )
+
+
+def survey(view: ClusterView, nodes: Sequence[Node]) -> dict[Node, Software]:
+    """Return the software of the nodes that answer, in the order of ``nodes``."""
+    answers: dict[Node, Software] = {}
+
+    def ask(node: Node) -> Iterator[Finding]:
+        output = view.output(node, "sh", "-c", SURVEY_SCRIPT, action="list its software")
+        answers[node] = Software.parse(output)
+        return iter(())
+
+    view.for_each(nodes, ask)
+    return {node: answers[node] for node in nodes if node in answers}

@@ -1,0 +1,21 @@
+"""The modules that have moved into a folder with all their names."""
+
+_FOLDERS = {
+    "act": "apt_shell creation phases playbooks port_restriction",
+    "commands": "bootstrap monitoring power replace status throwaway verify",
+    "connections": "docker_context engines machine_lookup node_ports node_ssh reach tunnels",
+    "credentials": "certificates consul_tls docker_tls grants",
+    "data": "nodes.saved_volumes nodes.volume_copy",
+    "model": "declaration inventory_file quorum request shape sizes upgrade_path",
+    "nodes": "former_servers resize",
+    "planning": "driver_choice dry_run inventory_plan plan without_consul",
+    "project": "project_file project_folders project_links project_roles project_schema workspace",
+    "survey": "network_check node_faults preflight software versions",
+}
+
+MOVED = {
+    f"provision.cluster.{name}": f"provision.cluster.{folder}.{name.rpartition('.')[2]}"
+    for folder, names in _FOLDERS.items()
+    for name in names.split()
+}
+"""Maps each old name of a module to today's."""
