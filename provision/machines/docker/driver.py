@@ -226,6 +226,10 @@ class DockerDriver:
         """Return the files of a machine, which need not run."""
         return ContainerDisk(self._get(cluster, name))
 
+    def has_disk(self, cluster: ClusterSpec, name: str) -> bool:
+        """Return whether a machine's Docker data exists, even without the machine."""
+        return volumes.exist(self._engine, cluster, name)
+
     def discover(self, cluster: str) -> tuple[str, list[MachineSpec]]:
         """Return the ID and the machines of a cluster whose state is lost, in any workspace."""
         with docker_errors(f"list the machines of {cluster}"):
@@ -349,7 +353,7 @@ class DockerDriver:
 def new_container(
     engine: Engine, plan: NodePlan, progress: Progress, clear: Callable[[], object]
 ) -> Container:
-    """Create and start a node's container, with empty volumes.
+    """Create and start a node's container, with the volumes that its predecessor has left.
 
     If an earlier command was killed, the Engine may still be creating a container with the same
     name. Such a container appears only later, so this function waits for it and replaces it.
@@ -367,7 +371,7 @@ def new_container(
         if is_retry:
             clear()
         is_retry = True
-        volumes.renew(engine, plan.cluster, plan.spec)
+        volumes.ensure(engine, plan.cluster, plan.spec)
         return _start_container(engine, plan, progress)
 
     return _after_earlier_requests(create)

@@ -28,6 +28,17 @@ def check(engine: Engine, cluster: ClusterSpec, machine: str) -> None:
 def renew(engine: Engine, cluster: ClusterSpec, spec: MachineSpec) -> None:
     """Replace a machine's volumes with empty ones."""
     remove(engine, cluster, spec.name)
+    ensure(engine, cluster, spec)
+
+
+def exist(engine: Engine, cluster: ClusterSpec, machine: str) -> bool:
+    """Return whether the volume with the data of a machine's Engine exists."""
+    return volume_names(machine)[0] in [v.name for v in _machine_volumes(engine, cluster, machine)]
+
+
+def ensure(engine: Engine, cluster: ClusterSpec, spec: MachineSpec) -> None:
+    """Create a machine's volumes. Those that have outlived its container keep their data."""
+    check(engine, cluster, spec.name)
     for name in volume_names(spec.name):
         with docker_errors(f"create volume {name}", spec.name):
             engine.client.volumes.create(name, labels=labels(cluster, spec))

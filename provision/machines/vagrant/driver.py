@@ -20,7 +20,7 @@ from provision.machines.driver import (
     Progress,
 )
 from provision.machines.ssh_greeting import NEW_MACHINE_TIMEOUT, ssh_problem
-from provision.machines.vagrant import boxes, cloud_box, leftovers, networks, sizes
+from provision.machines.vagrant import boxes, cloud_box, leftovers, networks, sizes, survivors
 from provision.machines.vagrant import image as vagrant_image
 from provision.machines.vagrant import provider as vagrant_provider
 from provision.machines.vagrant.options import (
@@ -128,6 +128,7 @@ class VagrantDriver:
                 subnets.address(subnets.parse(shape["subnet"]), spec.index)  # before a download
             box_names: dict[str | None, str] = {}
             for spec in specs:
+                survivors.reattach(folder, shape["provider"], spec.name)
                 entry, size = entries.get(spec.name), {}
                 if (
                     entry
@@ -163,7 +164,13 @@ class VagrantDriver:
             self._up(cluster, spec.name, progress, new=True)
         elif self._state(cluster, spec.name) is not MachineState.RUNNING:
             self._up(cluster, spec.name, progress)
+        survivors.remember(folder, shape["provider"], spec.name)
         return self._reachable_endpoint(cluster, shape, spec.name, progress)
+
+    def has_disk(self, cluster: ClusterSpec, name: str) -> bool:
+        """Return whether a machine's disk exists, even without the machine."""
+        folder = ShapeFolder(cluster)
+        return survivors.has_disk(folder, (folder.read() or {}).get("provider", ""), name)
 
     def machines(self, cluster: ClusterSpec) -> list[Machine]:
         folder = ShapeFolder(cluster)
@@ -207,6 +214,7 @@ class VagrantDriver:
     def start(self, cluster: ClusterSpec, name: str) -> Endpoint:
         shape = self._require_shape(cluster, name)
         quiet: Progress = lambda _machine, _line: None  # noqa: E731
+        survivors.reattach(ShapeFolder(cluster), shape["provider"], name)
         if self._state(cluster, name) is not MachineState.RUNNING:
             if not ShapeFolder(cluster).host_keys(name):
                 raise MachineError(
@@ -236,6 +244,8 @@ class VagrantDriver:
         shape = folder.read()
         if shape is None or name not in [entry["name"] for entry in shape["machines"]]:
             return
+        with contextlib.suppress(MachineError):  # Only a registered machine takes its disk along.
+            survivors.reattach(folder, shape["provider"], name)
         self._remove(cluster, shape, name, lambda _machine, _line: None)
         with self._shape_lock:
             folder.forget(name)

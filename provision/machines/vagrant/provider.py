@@ -98,7 +98,7 @@ def exists(provider: str, name: str) -> bool:
         # showvminfo locks the machine, so it can fail while Vagrant asks about the same one.
         return f'\n"{name}" {{' in "\n" + output_of(["VBoxManage", "list", "vms"])
     if provider == "libvirt":
-        return succeeds([*_virsh(), "domstate", name]) or _has_volume(name)
+        return succeeds([*virsh(), "domstate", name]) or _has_volume(name)
     return succeeds(["docker", "container", "inspect", name])
 
 
@@ -114,17 +114,17 @@ def remove_machine(provider: str, cluster: ClusterSpec, name: str) -> None:
             run(["VBoxManage", "controlvm", name, "poweroff"])
             run_checked(["VBoxManage", "unregistervm", name, "--delete"], name)
     elif provider == "libvirt":
-        description = run([*_virsh(), "desc", name])
+        description = run([*virsh(), "desc", name])
         if description and not description.returncode:
             if description.stdout.strip() != mark(cluster):
                 return
-            run([*_virsh(), "destroy", name])
+            run([*virsh(), "destroy", name])
             run_checked(
-                [*_virsh(), "undefine", name, "--managed-save", "--snapshots-metadata"], name
+                [*virsh(), "undefine", name, "--managed-save", "--snapshots-metadata"], name
             )
         for volume in (f"{name}_1", name):  # a cloud image's seed, and the disk
             if _has_volume(volume):
-                run_checked([*_virsh(), "vol-delete", "--pool", _POOL, f"{volume}.img"], name)
+                run_checked([*virsh(), "vol-delete", "--pool", _POOL, f"{volume}.img"], name)
 
 
 def host_only_interfaces() -> dict[str, str]:
@@ -148,12 +148,12 @@ def remove_networks(
     if provider == "virtualbox":
         virtualbox.remove_network(host_address, keep=before)
     elif provider == "libvirt":
-        listing = run([*_virsh(), "net-list", "--all", "--name"])
+        listing = run([*virsh(), "net-list", "--all", "--name"])
         existing = listing.stdout.split() if listing else []
         for name in network_names(cluster):
             if name in existing:
-                run([*_virsh(), "net-destroy", name])
-                run_checked([*_virsh(), "net-undefine", name])
+                run([*virsh(), "net-destroy", name])
+                run_checked([*virsh(), "net-undefine", name])
     elif provider == "docker":
         _remove_docker_network(host_address)
 
@@ -172,8 +172,8 @@ def _remove_docker_network(host_address: str) -> None:
 
 
 def _has_volume(name: str) -> bool:
-    return succeeds([*_virsh(), "vol-info", "--pool", _POOL, f"{name}.img"])
+    return succeeds([*virsh(), "vol-info", "--pool", _POOL, f"{name}.img"])
 
 
-def _virsh() -> list[str]:
+def virsh() -> list[str]:
     return ["virsh", "-q", "-c", _URI]

@@ -65,6 +65,10 @@ class ShapeFolder:
     def lock(self, name: str) -> Path:
         return self.path / f"{name}.lock"
 
+    def spare(self, name: str) -> Path:
+        """Return the folder with the copy of a machine's records; see ``survivors``."""
+        return self.path / f"{name}.records"
+
     def last_output(self, name: str, lines: int) -> str:
         """Return the end of a machine's console output, or of Vagrant's output if there is none."""
         for path in (self.console(name), self.log(name)):
@@ -87,6 +91,7 @@ class ShapeFolder:
         """Remove the files of a machine."""
         for path in (self._keys(name), self.console(name), self.log(name), self.lock(name)):
             path.unlink(missing_ok=True)
+        shutil.rmtree(self.spare(name), ignore_errors=True)
         shape = self.read()
         if shape is not None:
             shape["machines"] = [entry for entry in shape["machines"] if entry["name"] != name]

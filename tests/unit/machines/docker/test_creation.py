@@ -28,7 +28,7 @@ class FakeCreation:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, error: str) -> None:
         self.error, self.cleared = error, 0
-        monkeypatch.setattr("provision.machines.docker.volumes.renew", self._renew)
+        monkeypatch.setattr("provision.machines.docker.volumes.ensure", self._renew)
         monkeypatch.setattr(driver, "start_new", lambda engine, plan, progress: CONTAINER)
 
     def _renew(self, engine: Any, cluster: Any, spec: Any) -> None:

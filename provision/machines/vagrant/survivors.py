@@ -1,0 +1,61 @@
+"""Bring back a VM that was removed from its hypervisor, or from Vagrant, without its disk.
+
+Vagrant forgets such a machine, and would create an empty one. A copy of its records prevents that.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+from provision import whole_file
+from provision.machines.vagrant import provider as providers
+from provision.machines.vagrant.programs import output_of, run_checked, succeeds
+from provision.machines.vagrant.shape import ShapeFolder
+
+_DEFINITION = "definition"
+"""The file with libvirt's XML, or with the path of VirtualBox's."""
+
+
+def remember(folder: ShapeFolder, provider: str, name: str) -> None:
+    """Copy what Vagrant and the hypervisor know about a machine."""
+    if provider == "docker" or not (_records(folder, provider, name) / "id").exists():
+        return
+    if provider == "libvirt":
+        definition = output_of([*providers.virsh(), "dumpxml", "--inactive", name])
+    else:
+        settings = output_of(["VBoxManage", "showvminfo", name, "--machinereadable"])
+        definition = "".join(re.findall(r'^CfgFile="(.*)"$', settings, re.M))
+    if definition:
+        shutil.copytree(_records(folder, provider, name), folder.spare(name), dirs_exist_ok=True)
+        whole_file.write(folder.spare(name) / _DEFINITION, definition)
+
+
+def has_disk(folder: ShapeFolder, provider: str, name: str) -> bool:
+    """Return whether the files of a remembered machine still exist."""
+    definition = folder.spare(name) / _DEFINITION
+    if not definition.exists():
+        return False
+    if provider == "libvirt":
+        return providers.exists(provider, name)
+    return Path(definition.read_text(encoding="utf-8")).exists()
+
+
+def reattach(folder: ShapeFolder, provider: str, name: str) -> None:
+    """Register a surviving machine where it is missing. Raises MachineError."""
+    if not has_disk(folder, provider, name):
+        return
+    definition, records = folder.spare(name) / _DEFINITION, _records(folder, provider, name)
+    if provider == "libvirt":
+        if not succeeds([*providers.virsh(), "domstate", name]):
+            run_checked([*providers.virsh(), "define", str(definition)], name)
+    elif not providers.exists(provider, name):
+        run_checked(["VBoxManage", "registervm", definition.read_text(encoding="utf-8")], name)
+    if not (records / "id").exists():
+        outdated = shutil.ignore_patterns(_DEFINITION, "index_uuid")
+        shutil.copytree(folder.spare(name), records, ignore=outdated, dirs_exist_ok=True)
+
+
+def _records(folder: ShapeFolder, provider: str, name: str) -> Path:
+    return folder.path / ".vagrant" / "machines" / name / provider
