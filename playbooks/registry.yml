@@ -16,3 +16,4 @@
   become: true
   roles:
     - role: registry
+      when: not registry_trust_only | default(false)

@@ -152,6 +152,13 @@ def network(step: str, arguments: List[Any]) -> Any:
     return STEPS[step](*arguments)
 
 
+def data(step: str, arguments: List[Any]) -> Any:
+    """Examine or mark the data of services. See ``provision.agent.data``."""
+    from provision.agent.data import STEPS
+
+    return STEPS[step](*arguments)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
     for function in (
@@ -162,6 +169,7 @@ PROBES: Dict[str, Callable[..., Any]] = {
         survey,
         restart,
         network,
+        data,
     )
 }
 

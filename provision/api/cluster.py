@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from provision.api import arguments
 from provision.api.commands import run_command
-from provision.cli.context import Settings
 from provision.cluster.cluster import Cluster as StoredCluster
 from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.down import down
+from provision.cluster.gate.caller import Caller, calling
+from provision.cluster.gate.other_project import Named
 from provision.cluster.project.workspace import select_cluster, selected_cluster
 from provision.errors import UsageError
 from provision.machines.store import ClusterStore
@@ -162,10 +163,8 @@ class Cluster:
         if not store.directory.exists():
             return
         self._refuse_successor(store)
-        settings = Settings(named=self._name)
-        settings.workspace = self._root
-        settings.refuse_loss()
-        down(store.root, store.name, progress=lambda machine, line: None)
+        with calling(Caller(Named(store))):
+            down(store.root, store.name, progress=lambda machine, line: None)
         if selected_cluster() == store.name:
             select_cluster(None)
 

@@ -58,7 +58,7 @@ HEADINGS: dict[str, Table] = {
         "node": ("node:command", "Manage cluster nodes."),
         "swarm": ("swarm:command", "Manage the Docker Swarm."),
         "consul": ("consul:command", "Manage the Consul cluster, or run `consul` commands."),
-        "cluster": ("cluster:command", "Share a cluster and manage access to it."),
+        "cluster": ("cluster:command", "Back up, restore and share a cluster."),
         "drill": ("drill:command", "Cause a fault and measure the recovery."),
         "recover": ("recover:command", "Recover from permanent loss of quorum."),
     },

@@ -6,6 +6,7 @@ import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
+from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import AUTOLOCK_HELP
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
@@ -38,6 +39,7 @@ from provision.cli.variables import cluster_extra_vars, extra_vars_option
 @html_option
 @common_options
 @click.pass_context
+@gated
 def command(
     ctx: click.Context,
     /,

@@ -10,10 +10,16 @@ from typing import TYPE_CHECKING
 import click
 
 from provision import whole_file
+from provision.cli import data
 from provision.cli.console import open_output
 from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import consent, open_cluster
+from provision.cli.operation import (
+    consent,
+    gated,
+    open_cluster,
+    single_step,
+)
 from provision.cli.output import steps, table
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cli.vault_passwords import password_from
@@ -34,13 +40,16 @@ passphrase_option = click.option(
 )
 
 
-@click.group("cluster", cls=CommandGroup)
+@click.group(
+    "cluster", cls=CommandGroup, commands=[data.backup, data.backups, data.restore, data.home]
+)
 @common_options
 def command() -> None:
-    """Share a cluster and manage access to it.
+    """Back up, restore and share a cluster.
 
     \b
     Examples:
+      provision cluster backup
       provision cluster grant ann --ssh-key ann.pub
       provision cluster export --for ann ann.cluster
       provision cluster import ann.cluster            (on Ann's machine)
@@ -95,6 +104,7 @@ def export_(
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True))
 @common_options
 @click.pass_context
+@gated
 def import_(
     ctx: click.Context,
     /,
@@ -112,7 +122,7 @@ def import_(
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
-    from provision.cluster.cluster import Cluster
+    from provision.cluster.gate.passage import change
     from provision.cluster.ownership import announce_home
     from provision.cluster.sharing.importing import import_cluster
 
@@ -137,13 +147,17 @@ def import_(
         f"imported cluster {cluster.name} with {quantity(len(cluster.endpoints), 'node')}, {owner}"
     )
     if take_over:
-        with Cluster.open_for_change(cluster.store.root, cluster.name) as locked_cluster:
-            if unaware := ", ".join(announce_home(locked_cluster)):
-                click.echo(
-                    f"warning: {unaware} did not answer; the next command that changes the cluster "
-                    "records the new home there",
-                    err=True,
-                )
+        plan = single_step("tell the nodes their new home", announce_home)
+        if unaware := ", ".join(
+            change(
+                cluster.store.root, cluster.name, lambda visit: plan(visit.cluster), scope="state"
+            )
+        ):
+            click.echo(
+                f"warning: {unaware} did not answer; the next command that changes the cluster "
+                "records the new home there",
+                err=True,
+            )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
     if imported.keyless:
@@ -183,6 +197,7 @@ def import_(
 @click.argument("servers", nargs=-1, metavar="[SERVER]...")
 @common_options
 @click.pass_context
+@gated
 def reclaim_(
     ctx: click.Context,
     /,
@@ -205,7 +220,6 @@ def reclaim_(
     from provision.cluster.sharing.reclaim import reclaim
     from provision.machines.store import ClusterStore
 
-    settings(ctx).refuse_loss()
     project = settings(ctx).project
     settings(ctx).passwords.is_adopting = True
     variables = cluster_extra_vars(extra_vars)  # Logins to the servers use them, too.
@@ -244,6 +258,7 @@ def reclaim_(
 @click.argument("name")
 @common_options
 @click.pass_context
+@gated
 def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
     """Give a person or CI job access to all nodes.
 
@@ -285,6 +300,7 @@ def grant_(ctx: click.Context, /, name: str, ssh_key: Path | None) -> int:
 @click.argument("name")
 @common_options
 @click.pass_context
+@gated
 def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     """Revoke a person's access to all nodes.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,8 +12,15 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_cluster, open_operation
+from provision.cli.operation import (
+    change_cluster,
+    consent,
+    gated,
+    open_cluster,
+    single_step,
+)
 from provision.cli.output import table
+from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -195,6 +203,7 @@ def backup(ctx: click.Context, /, file: Path) -> None:
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @common_options
 @click.pass_context
+@gated
 def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     """Replace Consul's state with a snapshot.
 
@@ -206,12 +215,22 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     from provision.cluster.consul.backup import restore as restore_snapshot
     from provision.cluster.operation import ConsulOperation
 
-    settings(ctx).refuse_loss()
     name = settings(ctx).cluster
-    with open_operation(ctx, ConsulOperation) as operation:
-        click.echo("\n".join(describe(operation, file)))
-        confirm(f"Replace the whole Consul state of cluster '{name}' with this?", yes=yes)
-        restore_snapshot(operation, file)
+
+    def plan(operation: ConsulOperation) -> list[Step]:
+        question = f"Replace the whole Consul state of cluster '{name}' with this?"
+        run = partial(restore_snapshot, operation, file)
+        return [
+            Step(
+                f"save Consul's state, and restore {file}",
+                run,
+                (),
+                describe(operation, file),
+                question,
+            )
+        ]
+
+    change_cluster(ctx, ConsulOperation, plan, destroys=True, consent=consent(yes=yes))
     click.echo(f"restored {file} to cluster {name}")
 
 
@@ -220,6 +239,7 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
 @click.option("--authority", is_flag=True, help="With certs: replace the CA as well.")
 @common_options
 @click.pass_context
+@gated
 def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
     """Replace the gossip key, certificates, or tokens.
 
@@ -231,13 +251,12 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
 
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
-    with open_operation(ctx, ConsulOperation) as operation:
-        if secret == "gossip":
-            rotation.gossip(operation)
-        elif secret == "tokens":
-            rotation.tokens(operation)
-        else:
-            rotation.certs(operation, authority=authority)
+    plans = {
+        "gossip": single_step("replace Consul's gossip key", rotation.gossip),
+        "tokens": single_step("replace Consul's tokens", rotation.tokens),
+        "certs": single_step("replace Consul's certificates", rotation.certs, authority=authority),
+    }
+    change_cluster(ctx, ConsulOperation, plans[secret])
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
 
 
@@ -251,6 +270,7 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
 )
 @common_options
 @click.pass_context
+@gated
 def upgrade(
     ctx: click.Context, /, version: str | None, mirror: str | None, file: Path | None
 ) -> None:
@@ -276,8 +296,10 @@ def upgrade(
     variables |= {"consul_version": version} if version else {}
     variables |= {"consul_release_url": mirror} if mirror else {}
     variables |= {"consul_file": str(file.absolute())} if file else {}
-    with open_operation(ctx, ConsulOperation) as operation:
-        versions = upgrade_nodes(operation, variables)
+    description = f"take a snapshot, and install Consul {file or version} on one node at a time"
+    versions = change_cluster(
+        ctx, ConsulOperation, single_step(description, upgrade_nodes, variables)
+    )
     table(("NODE", "CONSUL"), list(versions.items()))
 
 

@@ -52,6 +52,7 @@ class Settings:
         ansible_errors: show the error that ends the command as ansible-playbook does.
         passwords: the passwords of servers and vaults.
         subscribers: also get the events of `provision play`, if another command runs it.
+        check: only show the steps of a change.
     """
 
     named: str | None = None
@@ -61,6 +62,7 @@ class Settings:
     ansible_errors: bool = False
     passwords: CommandPasswords = field(default_factory=CommandPasswords)
     subscribers: Sequence[Subscriber] = ()
+    check: bool = False
     _warnings: set[str] = field(default_factory=set, init=False)
 
     @property
@@ -125,7 +127,7 @@ class Settings:
         return self.named is not None or (self.file.name is None and bool(selected_cluster()))
 
     def refuse_loss(self, machines: Sequence[ClusterMachine] | None = None) -> None:
-        """Call this before a command removes nodes or data; see ``other_project.refuse_loss``."""
+        """Refuse another project's cluster as the gate would, for commands that only plan."""
         from provision.cli.other_project import refuse_loss
 
         refuse_loss(self, machines)

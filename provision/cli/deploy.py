@@ -5,18 +5,26 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from provision import hostport
-from provision.cli.context import common_options
+from provision.cli.context import common_options, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_cluster
+from provision.cli.operation import (
+    change_services,
+    consent,
+    gated,
+    single_step,
+)
 from provision.cli.output import progress, steps
+from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
+    from provision.agent.engine_api import Engine
     from provision.cluster.cluster import Cluster
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -91,6 +99,7 @@ def command() -> None:
 @common_options
 @click.argument("name", metavar="STACK")
 @click.pass_context
+@gated
 def stack(
     ctx: click.Context,
     /,
@@ -117,6 +126,9 @@ def stack(
     An image that was rebuilt, by --build or before `provision image push`, is deployed under a tag
     of its own, so a rollback returns to the build that ran before.
 
+    A service with one replica stays on the node that has its volumes and folders, unless it has
+    `provision.data: disposable` among its labels.
+
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections.
     """
@@ -134,26 +146,28 @@ def stack(
     if not files:
         progress("", f"using {', '.join([*inputs.compose, *inputs.variables])}")
     definition = project.read_project(name, inputs, os.environ, _warn, build=build)
-    cluster = open_cluster(ctx)
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
 
     def show(line: str) -> None:
         progress("", prefix + line)
 
-    built = builds.build_images(
-        cluster, definition.builds, show, on_manager=build_on_manager, check=check
-    )
-    prepared = versions.Versions(cluster, options, show, _warn).prepare(definition.stack, built)
-    result = stacks.deploy(cluster, prepared, options, show)
+    def run(cluster: Cluster) -> dict[str, Any]:
+        built = builds.build_images(
+            cluster, definition.builds, show, on_manager=build_on_manager, check=check
+        )
+        prepared = versions.Versions(cluster, options, show, _warn).prepare(definition.stack, built)
+        return stacks.deploy(cluster, prepared, options, show)
+
+    result = change_services(ctx, single_step(f"deploy stack {name}", run), rehearses=check)
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
     if not result["changed"]:
-        click.echo(f"stack {name} on cluster {cluster.name}: nothing to change")
+        click.echo(f"stack {name} on cluster {settings(ctx).cluster}: nothing to change")
     elif not check:
         state = "deployed" if detach else "running"
-        click.echo(f"stack {name} on cluster {cluster.name}: {state}")
+        click.echo(f"stack {name} on cluster {settings(ctx).cluster}: {state}")
     return 3 if exit_on_change and result["changed"] else 0
 
 
@@ -166,6 +180,7 @@ def _warn(warning: str) -> None:
 @common_options
 @click.argument("example", type=click.Choice(["web", "traefik"]))
 @click.pass_context
+@gated
 def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -> None:
     """Deploy an example stack, including its image.
 
@@ -178,13 +193,25 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     """
     from provision.cluster.workloads import examples, stacks
 
-    cluster = open_cluster(ctx)
     selected = examples.EXAMPLES[example]
-    examples.require(cluster, selected)
-    examples.load_image(cluster, selected, progress)
-    definition = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
-    options = stacks.DeployOptions(detach=detach, timeout=timeout)
-    stacks.deploy(cluster, definition, options, lambda line: progress("", line))
+
+    def run(cluster: Cluster) -> Cluster:
+        definition = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
+        options = stacks.DeployOptions(detach=detach, timeout=timeout)
+        stacks.deploy(cluster, definition, options, partial(progress, ""))
+        return cluster
+
+    def plan(cluster: Cluster) -> list[Step]:
+        examples.require(cluster, selected)
+        return [
+            Step(
+                "load its image on the nodes",
+                partial(examples.load_image, cluster, selected, progress),
+            ),
+            Step(f"deploy stack {example}", partial(run, cluster)),
+        ]
+
+    cluster = change_services(ctx, plan)
     click.echo(f"{example}: {selected.summary}")
     _show_example_commands(cluster, example)
 
@@ -222,6 +249,7 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
 @common_options
 @click.argument("stacks", nargs=-1, required=True, metavar="STACK...")
 @click.pass_context
+@gated
 def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -> None:
     """Remove stacks, and wait until their last task has stopped.
 
@@ -232,11 +260,19 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
-    _, engine = manager_of(open_cluster(ctx))
-    confirm(f"Remove {', '.join(stacks)}?", yes=check or yes)
-    for name in stacks:
+
+    def run(engine: Engine, name: str) -> None:
         actions = remove(engine, name, check=check)
         for action in actions:
             click.echo(f"dry run: {action}" if check else action)
         if not actions:
             click.echo(f"stack {name} does not exist")
+
+    def plan(cluster: Cluster) -> list[Step]:
+        engine, question = manager_of(cluster)[1], f"Remove {', '.join(stacks)}?"
+        return [
+            Step(f"remove stack {name}", partial(run, engine, name), question=question)
+            for name in stacks
+        ]
+
+    change_services(ctx, plan, destroys=not check, rehearses=check, consent=consent(yes=yes))

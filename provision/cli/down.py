@@ -7,7 +7,10 @@ from functools import partial
 import click
 
 from provision.cli.context import common_options, settings
-from provision.cli.operation import confirm
+from provision.cli.operation import (
+    confirm,
+    gated,
+)
 from provision.cli.output import progress, steps
 from provision.terminal import quantity
 
@@ -19,6 +22,7 @@ from provision.terminal import quantity
 )
 @common_options
 @click.pass_context
+@gated
 def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     """Remove the cluster and everything created for it.
 
@@ -34,7 +38,6 @@ def command(ctx: click.Context, /, yes: bool, forget: bool) -> None:
     from provision.cluster.project.workspace import select_cluster, selected_cluster
     from provision.machines.store import ClusterStore
 
-    settings(ctx).refuse_loss()
     name = settings(ctx).cluster
     is_imported = ClusterStore(settings(ctx).workspace, name).imported.exists()
     try:

@@ -11,6 +11,7 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.html_report import html_option
+from provision.cli.operation import gated
 from provision.cli.output import heading, table
 from provision.errors import UsageError, did_you_mean
 
@@ -42,6 +43,7 @@ ALL = "all"
 @html_option
 @common_options
 @click.pass_context
+@gated
 def command(
     ctx: click.Context, /, name: str | None, listing: bool, node: str | None, report: Path | None
 ) -> int:

@@ -10,7 +10,12 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import open_cluster, open_operation
+from provision.cli.operation import (
+    change_cluster,
+    gated,
+    open_cluster,
+    single_step,
+)
 from provision.cli.output import heading, steps, table
 from provision.terminal import clean
 
@@ -31,6 +36,7 @@ def command() -> None:
 @common_options
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @click.pass_context
+@gated
 def install(ctx: click.Context, /, node: str | None) -> None:
     """Install Prometheus and metrics exporters.
 
@@ -41,8 +47,8 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     from provision.cluster.commands.monitoring import install as install_prometheus
     from provision.cluster.operation import Operation
 
-    with open_operation(ctx, Operation) as operation:
-        host = install_prometheus(operation, node)
+    description = "install the exporters and Prometheus, and restart Docker where it is needed"
+    host = change_cluster(ctx, Operation, single_step(description, install_prometheus, node))
     click.echo(
         f"cluster {settings(ctx).cluster}: Prometheus on {host.name} collects metrics from all "
         "nodes"

@@ -4,17 +4,28 @@ from __future__ import annotations
 
 import dataclasses
 import json
+from functools import partial
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import consent, delete_volumes_option, open_operation
+from provision.cli.operation import (
+    change_cluster,
+    consent,
+    delete_volumes_option,
+    gated,
+    open_operation,
+)
 from provision.cli.output import table
+from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+move_option = click.option(
+    "--move-data", is_flag=True, help="Move services to other nodes together with their data."
+)
 timeout_option = click.option(
     "--timeout",
     type=float,
@@ -65,22 +76,29 @@ def ls(ctx: click.Context, /, as_json: bool) -> None:
 @command.command("drain")
 @node_argument
 @click.option("--no-wait", is_flag=True, help="Do not wait for tasks to start elsewhere.")
+@move_option
 @timeout_option
 @common_options
 @click.pass_context
-def drain(ctx: click.Context, /, node: str, no_wait: bool, timeout: float) -> None:
+@gated
+def drain(
+    ctx: click.Context, /, node: str, no_wait: bool, timeout: float, move_data: bool = False
+) -> None:
     """Move a node's tasks to other nodes.
 
     The node gets no new tasks until `provision node activate`. This setting is part of the
     cluster's configuration: `bootstrap` and `verify` respect it.
+
+    A service whose data has its home on the node waits for it, unless you add --move-data.
     """
-    _set_availability(ctx, node, "drain", None if no_wait else timeout)
+    _set_availability(ctx, node, "drain", None if no_wait else timeout, move_data)
 
 
 @command.command("pause")
 @node_argument
 @common_options
 @click.pass_context
+@gated
 def pause(ctx: click.Context, /, node: str) -> None:
     """Stop assigning new tasks to a node.
 
@@ -93,6 +111,7 @@ def pause(ctx: click.Context, /, node: str) -> None:
 @node_argument
 @common_options
 @click.pass_context
+@gated
 def activate(ctx: click.Context, /, node: str) -> None:
     """Assign tasks to a drained or paused node again.
 
@@ -101,12 +120,23 @@ def activate(ctx: click.Context, /, node: str) -> None:
     _set_availability(ctx, node, "active", None)
 
 
-def _set_availability(ctx: click.Context, node: str, availability: str, wait: float | None) -> None:
+def _set_availability(
+    ctx: click.Context, node: str, availability: str, wait: float | None, move_data: bool = False
+) -> None:
+    from provision.cluster.data.moving import evacuation
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.placement import set_availability
+    from provision.cluster.swarm.placement import of_drain, set_availability
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        set_availability(operation, operation.cluster.node(node), availability, wait=wait)
+    def plan(operation: SwarmOperation) -> list[Step]:
+        target = operation.cluster.node(node)
+        moves = evacuation(operation, target, wait or 0) if move_data else []
+        moved = {effect.name for step in moves for effect in step.effects}
+        effects = of_drain(operation, target) if availability == "drain" else []
+        run = partial(set_availability, operation, target, availability, wait=wait)
+        description = f"set the availability of {target.name} to {availability}"
+        return [*moves, Step(description, run, [e for e in effects if e.name not in moved])]
+
+    change_cluster(ctx, SwarmOperation, plan, settles=move_data)
 
 
 @command.command("label")
@@ -117,6 +147,7 @@ def _set_availability(ctx: click.Context, node: str, availability: str, wait: fl
 )
 @common_options
 @click.pass_context
+@gated
 def label(
     ctx: click.Context, /, node: str, labels: tuple[str, ...], removed: tuple[str, ...]
 ) -> None:
@@ -138,22 +169,34 @@ def label(
             "the label is missing",
             hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
-    with open_operation(ctx, SwarmOperation) as operation:
-        new_labels = dict(text.split("=", 1) for text in labels)
-        change_labels(operation, operation.cluster.node(node), new_labels, removed)
+
+    def plan(operation: SwarmOperation) -> list[Step]:
+        target, new_labels = (
+            operation.cluster.node(node),
+            dict(text.split("=", 1) for text in labels),
+        )
+        changes = ", ".join([*labels, *(f"remove {key}" for key in removed)])
+        run = partial(change_labels, operation, target, new_labels, removed)
+        return [Step(f"label {target.name}: {changes}", run)]
+
+    change_cluster(ctx, SwarmOperation, plan, settles=True)
 
 
 @command.command("promote")
 @node_argument
 @common_options
 @click.pass_context
+@gated
 def promote(ctx: click.Context, /, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
     from provision.cluster.nodes.roles import promote
     from provision.cluster.operation import Operation
 
-    with open_operation(ctx, Operation) as operation:
-        promote(operation, operation.cluster.node(node))
+    def plan(operation: Operation) -> list[Step]:
+        target = operation.cluster.node(node)
+        return [Step(f"promote {target.name} to a manager", partial(promote, operation, target))]
+
+    change_cluster(ctx, Operation, plan, settles=True)
 
 
 @command.command("demote")
@@ -161,16 +204,19 @@ def promote(ctx: click.Context, /, node: str) -> None:
 @click.option("--force", is_flag=True, help="Demote even if the cluster loses fault tolerance.")
 @common_options
 @click.pass_context
+@gated
 def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     """Make a node a swarm worker and Consul client.
 
     Refuses if the cluster would lose quorum, even with --force.
     """
-    from provision.cluster.nodes.roles import demote
+    from provision.cluster.nodes.roles import demotion
     from provision.cluster.operation import Operation
 
-    with open_operation(ctx, Operation) as operation:
-        demote(operation, operation.cluster.node(node), force=force)
+    def plan(operation: Operation) -> list[Step]:
+        return [demotion(operation, operation.cluster.node(node), force=force)]
+
+    change_cluster(ctx, Operation, plan, settles=True)
 
 
 @command.command("remove")
@@ -180,13 +226,22 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     is_flag=True,
     help="Remove the node even if it does not respond, or if the cluster loses fault tolerance.",
 )
+@move_option
 @yes_option
 @delete_volumes_option
 @timeout_option
 @common_options
 @click.pass_context
+@gated
 def remove(
-    ctx: click.Context, /, node: str, force: bool, yes: bool, delete_volumes: bool, timeout: float
+    ctx: click.Context,
+    /,
+    node: str,
+    force: bool,
+    yes: bool,
+    delete_volumes: bool,
+    timeout: float,
+    move_data: bool = False,
 ) -> None:
     """Remove a node from the cluster and destroy its machine.
 
@@ -196,15 +251,20 @@ def remove(
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cluster.nodes.removal import remove, update_consul
+    from provision.cluster.nodes.removal import removal_steps, update_consul
     from provision.cluster.operation import Operation
 
-    settings(ctx).refuse_loss()
-    with open_operation(ctx, Operation, complete=False) as operation:
+    def plan(operation: Operation) -> list[Step]:
         target = operation.cluster.node(node)
-        answers = consent(yes=yes, delete_volumes=delete_volumes)
-        remove(operation, target, force=force, wait=timeout, consent=answers)
-        update_consul(operation)
+        return [
+            *removal_steps(operation, target, force=force, wait=timeout, move_data=move_data),
+            Step("update the remaining nodes", partial(update_consul, operation)),
+        ]
+
+    answers = consent(yes=yes, delete_volumes=delete_volumes)
+    change_cluster(
+        ctx, Operation, plan, complete=False, destroys=True, settles=move_data, consent=answers
+    )
 
 
 @command.command("replace")
@@ -217,6 +277,7 @@ def remove(
 @timeout_option
 @common_options
 @click.pass_context
+@gated
 def replace(
     ctx: click.Context,
     /,
@@ -239,7 +300,6 @@ def replace(
     from provision.cli.console import open_output
     from provision.cluster.commands.replace import replace
 
-    settings(ctx).refuse_loss()
     with open_output(ctx) as output:
         replace(
             settings(ctx).workspace,

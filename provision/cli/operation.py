@@ -1,16 +1,18 @@
-"""Open the selected cluster, and ask for confirmation."""
+"""Open the selected cluster, and connect commands that change it to the gate."""
 
 from __future__ import annotations
 
+import inspect
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from functools import partial, wraps
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from provision.cli.context import settings
+from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -25,6 +27,91 @@ delete_volumes_option = click.option(
     is_flag=True,
     help="Allow the loss of volumes that a service or container uses.",
 )
+
+
+def gated(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Let the gate work for a command, and add --check unless the command has its own dry run."""
+
+    @wraps(function)
+    def run(*arguments: Any, **options: Any) -> Any:
+        from provision.cluster.gate.caller import Caller, DryRunFinished, calling
+
+        selection = settings(click.get_current_context())
+        try:
+            with calling(Caller(selection, consent(yes=False), selection.check)):
+                return function(*arguments, **options)
+        except DryRunFinished:
+            click.echo("dry run: nothing was changed")
+            return None
+
+    def remember(ctx: click.Context, _: click.Parameter, value: bool) -> None:
+        settings(ctx).check = value
+
+    if "check" in inspect.signature(function).parameters:
+        return run
+    text = "Show the steps, without changing anything."
+    return click.option("--check", is_flag=True, expose_value=False, callback=remember, help=text)(
+        run
+    )
+
+
+def change_cluster(
+    ctx: click.Context,
+    kind: type[Kind],
+    plan: Callable[[Kind], Sequence[Step]],
+    *,
+    complete: bool = True,
+    **rules: Any,
+) -> Any:
+    """Change the nodes of the selected cluster, and return the result of the last step.
+
+    Parameters:
+        kind: the class of the operation, such as ``SwarmOperation``.
+        complete: refuse a cluster if some of its machines do not exist.
+        rules: arguments of ``passage.change``.
+    """
+    from provision.cli.console import open_output
+    from provision.cluster.credentials import consul_tls
+    from provision.cluster.gate.passage import Visit, change
+    from provision.cluster.node_variables import require_readable
+
+    def prepare(cluster: Cluster) -> None:
+        if complete:
+            cluster.require_machines()
+        require_readable(cluster)
+
+    def steps(visit: Visit) -> Sequence[Step]:
+        if not visit.check:
+            consul_tls.ensure(visit.cluster)
+        return plan(visit.operation(kind))
+
+    with open_output(ctx) as output:
+        return change(
+            settings(ctx).workspace,
+            settings(ctx).cluster,
+            steps,
+            prepare=prepare,
+            progress=output.progress,
+            subscribers=[output],
+            **rules,
+        )
+
+
+def single_step(
+    description: str, run: Callable[..., Any], *arguments: Any, **options: Any
+) -> Callable[[Any], list[Step]]:
+    """Return the plan that calls one function, with the operation or cluster and more arguments."""
+    return lambda first: [Step(description, partial(run, first, *arguments, **options))]
+
+
+def change_services(
+    ctx: click.Context, plan: Callable[[Cluster], Sequence[Step]], **rules: Any
+) -> Any:
+    """Like ``change_cluster``, for commands that change only services and images."""
+    from provision.cluster.gate.passage import change
+
+    workspace, name = settings(ctx).workspace, settings(ctx).cluster
+    return change(workspace, name, lambda visit: plan(visit.cluster), scope="services", **rules)
 
 
 def open_cluster(ctx: click.Context) -> Cluster:
@@ -64,12 +151,12 @@ def open_operation(
         yield operation
 
 
-def consent(*, yes: bool, delete_volumes: bool = False) -> Consent:
+def consent(*, yes: bool, delete_volumes: bool = False, option: str = "--yes") -> Consent:
     """Return the user's consent from the options. It asks for the rest on a terminal."""
     from provision.cluster.survey.consent import Consent
 
-    prompt = partial(confirm, yes=False) if sys.stdin.isatty() else None
-    return Consent(yes, delete_volumes, click.echo, prompt)
+    prompt = partial(confirm, yes=False) if sys.stdin and sys.stdin.isatty() else None
+    return Consent(yes, delete_volumes, click.echo, prompt, option)
 
 
 def confirm(question: str, *, yes: bool, option: str = "--yes") -> None:

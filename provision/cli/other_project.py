@@ -1,21 +1,27 @@
-"""Keep commands from harming a cluster that another project has created under the same name."""
+"""Decide which workspace and provision.yaml apply if another project has the cluster's name."""
 
 from __future__ import annotations
 
-import os
-import shlex
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 import click
 
+from provision.cluster.gate import caller
+from provision.cluster.gate.other_project import OtherProject as OtherProject
+from provision.cluster.gate.other_project import (
+    Selection,
+    guard,
+    is_gone,
+    is_meant,
+    warn_of,
+)
 from provision.cluster.project import project_folders
 from provision.cluster.project.project_file import FILE, ProjectFile, stored_variables
 from provision.cluster.project.project_roles import copies_in
-from provision.cluster.project.workspace import VARIABLE, own_workspace, workspace
-from provision.errors import UsageError
+from provision.cluster.project.workspace import own_workspace, workspace
 from provision.machines.places import WORKSPACE
 from provision.machines.store import ClusterStore
 
@@ -24,73 +30,6 @@ if TYPE_CHECKING:
 
 _SWITCHES = ("insecure_consul", "has_consul", "autolock", "drain_managers")
 """The remembered settings that can change without removing a node."""
-
-
-class Selection(Protocol):
-    """How a command line selects its cluster. ``context.Settings`` explains the members."""
-
-    named: str | None
-
-    @property
-    def cluster(self) -> str: ...
-
-    @property
-    def default(self) -> str: ...
-
-    @property
-    def is_selected(self) -> bool: ...
-
-    @property
-    def workspace(self) -> Path: ...
-
-    @property
-    def file(self) -> ProjectFile: ...
-
-    def warn(self, text: str) -> None: ...
-
-
-@dataclass(frozen=True, slots=True)
-class OtherProject:
-    """The project of a cluster, if the current folder is not part of it.
-
-    Parameters:
-        folder: the project's folder, or None if it is unknown.
-        is_apart: the current folder has its own ``.provision``, and the cluster is not in it.
-    """
-
-    store: ClusterStore
-    folder: Path | None
-    is_apart: bool
-
-    @classmethod
-    def of(cls, store: ClusterStore) -> OtherProject | None:
-        """Return None if the cluster is this project's, does not exist, or has no known project."""
-        if not store.state_file.exists() or project_folders.belongs_here(store):
-            return None
-        own = own_workspace()
-        if own == store.root and not project_folders.has_project(store):
-            return None
-        folders = sorted(project_folders.projects_of(store), key=lambda f: not os.path.isdir(f))  # noqa: PTH112
-        is_apart = own not in (None, store.root)
-        return cls(store, next(iter(folders), None), is_apart) if folders or is_apart else None
-
-    def __str__(self) -> str:
-        if self.folder is None:
-            return f"cluster '{self.store.name}' in {self.store.root} is not this project's"
-        return f"cluster '{self.store.name}' belongs to the project in {self.folder}"
-
-    def refusal(self, what: str) -> UsageError:
-        """Return the error for a command that would do ``what``, such as "remove it"."""
-        if self.is_apart:
-            reason = f", and this folder has its own {WORKSPACE}"
-            way = f"set {VARIABLE}={shlex.quote(str(self.store.root))}"
-        else:
-            reason, way = "", f"add --cluster {self.store.name}"
-        return UsageError(
-            f"nothing was changed, because {self}{reason}; this command would {what}",
-            hint=f"give this project its own cluster with another `name` in {FILE} or with "
-            f"--cluster; if you mean the other project's cluster, {way}",
-        )
 
 
 def declared_workspace(options: Selection, name: str) -> Path:
@@ -119,7 +58,7 @@ def applicable_file(options: Selection) -> ProjectFile:
                 f"declares '{options.default}'; add `name: {name}` to apply it"
             )
         file = ProjectFile(folder=Path.cwd())
-    elif is_nameless and other and options.is_selected and not _is_gone(other):
+    elif is_nameless and other and options.is_selected and not is_gone(other):
         options.warn(f"./{FILE} is not applied, because it has no name and {other}")
         file = ProjectFile()
     else:
@@ -128,9 +67,9 @@ def applicable_file(options: Selection) -> ProjectFile:
         return file
     if other.is_apart and options.named is None:
         raise other.refusal("change it")
-    if not _is_meant(options, other) and (settings := _replaced_settings(other.store, file)):
+    if not is_meant(options, other) and (settings := _replaced_settings(other.store, file)):
         raise other.refusal(f"replace its settings ({', '.join(settings)})")
-    _warn(options, other)
+    warn_of(options, other)
     return file
 
 
@@ -145,15 +84,7 @@ def refuse_loss(options: Selection, machines: Iterable[ClusterMachine] | None = 
     """
     selected = ClusterStore(options.workspace, options.cluster)
     for store in [selected] if machines is None else [m.cluster.store for m in machines]:
-        other = OtherProject.of(store)
-        if other is None or store.imported.exists():
-            continue
-        # The selected cluster's machines have the same names in each project. Any other machine
-        # was named on purpose.
-        is_named = store.name != selected.name and not other.is_apart
-        if not (is_named or _is_meant(options, other)):
-            raise other.refusal("remove machines or data from it")
-        _warn(options, other)
+        guard(options, store)
 
 
 def admit_machine(options: Selection, cluster: str) -> None:
@@ -167,29 +98,9 @@ def admit_machine(options: Selection, cluster: str) -> None:
         return
     if own_workspace() not in (None, store.root):
         raise OtherProject(store, None, is_apart=True).refusal("add a machine to it")
-    if store.state_file.exists():  # All projects share the cluster of single machines.
+    # All projects share the cluster of single machines.
+    if store.state_file.exists() and not caller.current().check:
         project_folders.record(store, add=True)
-
-
-def _is_meant(options: Selection, other: OtherProject) -> bool:
-    """Return whether the user has chosen the other project's cluster, and not just its name."""
-    if other.is_apart:
-        return False
-    if options.named is not None or os.environ.get(VARIABLE) or _is_gone(other):
-        return True
-    file = options.file
-    if not file.exists:
-        return options.is_selected
-    assert other.folder is not None
-    return file.name is not None and project_folders.is_clone(other.folder, Path.cwd())
-
-
-def _is_gone(other: OtherProject) -> bool:
-    return other.folder is not None and not os.path.isdir(other.folder)  # noqa: PTH112
-
-
-def _warn(options: Selection, other: OtherProject) -> None:
-    options.warn(f"{other}, which no longer exists" if _is_gone(other) else str(other))
 
 
 def _replaced_settings(store: ClusterStore, file: ProjectFile) -> list[str]:

@@ -5,7 +5,11 @@ from __future__ import annotations
 import click
 
 from provision.cli.context import common_options, settings
-from provision.cli.operation import consent, delete_volumes_option
+from provision.cli.operation import (
+    consent,
+    delete_volumes_option,
+    gated,
+)
 from provision.cli.output import steps
 
 
@@ -13,6 +17,7 @@ from provision.cli.output import steps
 @delete_volumes_option
 @common_options
 @click.pass_context
+@gated
 def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
     """Stop all machines, and keep their data.
 
@@ -48,6 +53,7 @@ def stop(ctx: click.Context, /, delete_volumes: bool) -> None:
 )
 @common_options
 @click.pass_context
+@gated
 def start(ctx: click.Context, /, timeout: int) -> None:
     """Start all machines, and wait until the cluster is healthy.
 

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_operation
+from provision.cli.operation import (
+    change_cluster,
+    consent,
+    gated,
+)
 from provision.cli.output import steps
+from provision.cluster.act.steps import Step
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -26,6 +33,7 @@ def command() -> None:
 @yes_option
 @common_options
 @click.pass_context
+@gated
 def consul(ctx: click.Context, /, yes: bool) -> None:
     """Form a new Consul cluster from the remaining servers.
 
@@ -34,12 +42,12 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     from provision.cluster.consul.recover import assess, recover
     from provision.cluster.operation import ConsulOperation
 
-    with open_operation(ctx, ConsulOperation) as operation:
+    def plan(operation: ConsulOperation) -> list[Step]:
         loss = assess(operation)
-        for line in loss.lines():
-            click.echo(line)
-        confirm("Continue?", yes=yes)
-        recover(operation, loss)
+        run = partial(recover, operation, loss)
+        return [Step("form Consul from the remaining servers", run, (), loss.lines(), "Continue?")]
+
+    change_cluster(ctx, ConsulOperation, plan, destroys=True, consent=consent(yes=yes))
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -58,6 +66,7 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
 @yes_option
 @common_options
 @click.pass_context
+@gated
 def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     """Form a new swarm from one of the remaining managers.
 
@@ -69,12 +78,16 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.recover import assess, recover
 
-    with open_operation(ctx, SwarmOperation, complete=False) as operation:
+    def plan(operation: SwarmOperation) -> list[Step]:
         loss = assess(operation, operation.cluster.node(node) if node else None)
-        for line in loss.lines():
-            click.echo(line)
-        confirm("Continue?", yes=yes)
-        recover(operation, loss)
+        run = partial(recover, operation, loss)
+        return [
+            Step(f"make {loss.kept.node.name} the only manager", run, (), loss.lines(), "Continue?")
+        ]
+
+    change_cluster(
+        ctx, SwarmOperation, plan, complete=False, destroys=True, consent=consent(yes=yes)
+    )
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -88,6 +101,7 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
 @yes_option
 @common_options
 @click.pass_context
+@gated
 def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     """Reset a manager that is back after `recover swarm`.
 
@@ -97,7 +111,13 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.recover import reset_discarded_manager
 
-    confirm(f"Discard the swarm state on {node}?", yes=yes)
-    with open_operation(ctx, SwarmOperation, complete=False) as operation:
-        reset_discarded_manager(operation, operation.cluster.node(node))
+    def plan(operation: SwarmOperation) -> list[Step]:
+        target = operation.cluster.node(node)
+        run = partial(reset_discarded_manager, operation, target)
+        question = f"Discard the swarm state on {node}?"
+        return [Step(f"let {target.name} leave the old swarm", run, question=question)]
+
+    change_cluster(
+        ctx, SwarmOperation, plan, complete=False, destroys=True, consent=consent(yes=yes)
+    )
     steps([("provision bootstrap swarm", "join it to the swarm")])

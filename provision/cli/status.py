@@ -83,7 +83,11 @@ def _show(status: Status, options: Settings) -> None:
     _show_checks(status, options)
     if status.certificates:
         paragraph(f"first to expire: {status.certificates[0]}")
-    for warning in status.warnings:
+    if status.last_backup:
+        paragraph(clean(f"last backup: {status.last_backup}"))
+    elif status.services and not status.origin:
+        paragraph(options.with_cluster("last backup: none; `provision cluster backup` takes one"))
+    for warning in (*status.warnings, *map(str, status.unfinished)):
         paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
     if repair := status.repair:
         steps([repair])
@@ -143,6 +147,10 @@ def _document(status: Status) -> dict[str, Any]:
         "healthy": status.healthy,
         "repair": status.repair[0] if status.repair else None,
         "warnings": list(status.warnings),
+        "unfinished": [
+            {"what": work.subject, "command": work.command} for work in status.unfinished
+        ],
+        "last_backup": status.last_backup and asdict(status.last_backup),
         "nodes": [
             {field: getattr(node, field) for field in node.__slots__} for node in status.nodes
         ],

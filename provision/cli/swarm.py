@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from pathlib import Path
 
 import click
 
-from provision.cli.context import common_options, complete_nodes, settings
+from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import confirm, open_operation
-from provision.cli.output import steps, table
+from provision.cli.operation import (
+    change_cluster,
+    consent,
+    gated,
+    open_cluster,
+    open_operation,
+    single_step,
+)
+from provision.cli.output import progress, steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
+from provision.cluster.act.steps import Step
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -62,6 +71,7 @@ def tokens(ctx: click.Context, /, role: str, show: bool, as_json: bool) -> None:
 @role_argument
 @common_options
 @click.pass_context
+@gated
 def rotate_tokens(ctx: click.Context, /, role: str) -> None:
     """Replace the join tokens.
 
@@ -70,13 +80,15 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.credentials import ROLES, rotate_tokens
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        rotate_tokens(operation, ROLES if role == "both" else [role])
+    roles = ROLES if role == "both" else [role]
+    plan = single_step(f"replace the join tokens: {', '.join(roles)}", rotate_tokens, roles)
+    change_cluster(ctx, SwarmOperation, plan)
 
 
 @command.command("rotate-ca")
 @common_options
 @click.pass_context
+@gated
 def rotate_ca(ctx: click.Context, /) -> None:
     """Replace the swarm's certificate authority.
 
@@ -86,14 +98,15 @@ def rotate_ca(ctx: click.Context, /) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.credentials import rotate_authority
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        rotate_authority(operation)
+    plan = single_step("replace the swarm's certificate authority", rotate_authority)
+    change_cluster(ctx, SwarmOperation, plan, settles=True)
 
 
 @command.command("autolock")
 @click.argument("state", type=click.Choice(["on", "off"]))
 @common_options
 @click.pass_context
+@gated
 def autolock(ctx: click.Context, /, state: str) -> None:
     """Turn autolock on or off.
 
@@ -106,9 +119,9 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.autolock import declare
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        declare(operation, state == "on")
-        secrets = operation.cluster.store.secrets
+    plan = single_step(f"turn autolock {state}", declare, state == "on")
+    change_cluster(ctx, SwarmOperation, plan, settles=True)
+    secrets = open_cluster(ctx).store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
         click.echo(f"the unlock key is in {secrets}; keep a copy of it in another place")
@@ -122,14 +135,13 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 @command.command("unlock")
 @common_options
 @click.pass_context
+@gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.restart import unlock_and_repair
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        unlocked = unlock_and_repair(operation)
-    if not unlocked:
+    if not change_cluster(ctx, SwarmOperation, single_step("unlock managers", unlock_and_repair)):
         click.echo("no manager is locked")
 
 
@@ -138,6 +150,7 @@ def unlock(ctx: click.Context, /) -> None:
 @click.option("--show", is_flag=True, help="Show the key in full.")
 @common_options
 @click.pass_context
+@gated
 def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     """Print or replace the unlock key.
 
@@ -146,12 +159,13 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm import autolock
 
-    with open_operation(ctx, SwarmOperation) as operation:
-        if rotate:
-            autolock.rotate(operation)
-        key = autolock.save_key(operation)
-        if key is None:
-            raise autolock.autolock_is_off()
+    def plan(operation: SwarmOperation) -> list[Step]:
+        rotation = Step("replace the unlock key", partial(autolock.rotate, operation))
+        saving = Step("save the unlock key", partial(autolock.save_key, operation))
+        return [rotation, saving] if rotate else [saving]
+
+    if (key := change_cluster(ctx, SwarmOperation, plan)) is None:
+        raise autolock.autolock_is_off()
     click.echo(key if show else f"{key[:12]}…")
 
 
@@ -167,6 +181,7 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 )
 @common_options
 @click.pass_context
+@gated
 def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) -> None:
     """Upgrade Docker, one node at a time.
 
@@ -180,7 +195,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     from provision.cluster.swarm import upgrade as upgrades
     from provision.cluster.swarm.upgrade import format_changes
 
-    with open_operation(ctx, SwarmOperation, exclusive=not check) as operation:
+    def upgrading(operation: SwarmOperation) -> list[Step]:
         plan = upgrades.plan(operation)
         table(
             ("NODE", "ROLE", "DOCKER", "CHANGES"),
@@ -197,9 +212,15 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
             ],
         )
         if check:
-            return
+            return []
         click.echo()
-        versions = upgrades.upgrade(operation, plan, keep_backup=not no_backup, force=force)
+        run = partial(upgrades.upgrade, operation, plan, keep_backup=not no_backup, force=force)
+        return [Step("upgrade Docker on one node at a time", run)]
+
+    if check:  # This needs no lock, and works on an imported cluster.
+        change_cluster(ctx, SwarmOperation, upgrading, scope="services", rehearses=True)
+        return
+    versions = change_cluster(ctx, SwarmOperation, upgrading)
     click.echo()
     table(("NODE", "DOCKER"), sorted(versions.items()))
 
@@ -215,6 +236,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @common_options
 @click.pass_context
+@gated
 def backup(
     ctx: click.Context,
     /,
@@ -235,14 +257,19 @@ def backup(
     A backup that is taken while autolock is on cannot be restored.
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.backup import save
+    from provision.cluster.swarm.backup import About, save
 
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
-    with open_operation(ctx, SwarmOperation) as operation:
-        summary = save(
+
+    def run(operation: SwarmOperation) -> About:
+        about = save(
             operation, file, node=operation.cluster.node(node) if node else None, vault=vault
         )
         operation.settle()
+        return about
+
+    plan = single_step(f"restart Docker on a manager, and copy its state to {file}", run)
+    summary = change_cluster(ctx, SwarmOperation, plan, settles=True)
     for line in summary.lines():
         click.echo(line)
     encryption = "encrypted" if vault else "not encrypted"
@@ -261,6 +288,7 @@ def backup(
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @common_options
 @click.pass_context
+@gated
 def restore(
     ctx: click.Context,
     /,
@@ -278,19 +306,25 @@ def restore(
 
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
+    from provision.cluster.images.push import copy_to_new_nodes
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.backup import read_backup
     from provision.cluster.swarm.restore import prepare
     from provision.cluster.swarm.restore import restore as restore_swarm
 
-    settings(ctx).refuse_loss()
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
-    with open_operation(ctx, SwarmOperation) as operation:
-        plan = prepare(operation, archive, operation.cluster.node(node) if node else None)
-        for line in plan.lines():
-            click.echo(line)
-        confirm("Restore this backup?", yes=yes)
-        restore_swarm(operation, archive, plan)
+
+    def plan(operation: SwarmOperation) -> list[Step]:
+        restoration = prepare(operation, archive, operation.cluster.node(node) if node else None)
+        run = partial(restore_swarm, operation, archive, restoration)
+        return [
+            Step(f"restore {file}", run, (), restoration.lines(), "Restore this backup?"),
+            Step(
+                "copy images to the nodes", partial(copy_to_new_nodes, operation.cluster, progress)
+            ),
+        ]
+
+    change_cluster(ctx, SwarmOperation, plan, destroys=True, consent=consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
-from provision.cli.operation import consent
+from provision.cli.operation import consent, gated
 from provision.cli.output import heading, node_table, steps
 from provision.cli.plan import show, up_arguments, up_options
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.planning.plan import Plan
     from provision.cluster.up import Up
 
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 @html_option
 @common_options
 @click.pass_context
+@gated
 def command(ctx: click.Context, /, **options: Any) -> None:
     """Create machines and install Docker and Consul on them.
 
@@ -49,10 +50,6 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
     baked, timeout = options.pop("baked", True), options.pop("timeout")
 
-    def approve(plan: Plan) -> None:
-        settings(ctx).refuse_loss()
-        show(name, plan)
-
     with open_output(ctx) as output:
         request, arguments = up_arguments(ctx, options)
         return up(
@@ -62,7 +59,7 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
             **arguments,
             output=output,
             baked=baked,
-            approve=approve,
+            approve=partial(show, name),
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,
         )

@@ -5,20 +5,24 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from provision.agent.survey.owner import MARK
 from provision.cluster.act.creation import on_each_machine
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.data import saved_volumes
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.former_servers import Departure
 from provision.cluster.project.project_links import unlinked
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.look import look, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
@@ -60,45 +64,54 @@ def down(
     """
     store = ClusterStore(workspace, name)
     has_directory = store.directory.is_dir()
-    ask = accept or (lambda question: None)
-    with unlinked(store), store.lock(imported=True), SessionPool() as sessions:
+    # The removal of a whole cluster needs no --delete-volumes.
+    consent = Consent(accept is None, True, prompt=accept, show_effect=show)
+
+    def plan(visit: Visit) -> list[Step]:
+        store, sessions = visit.store, visit.sessions
+        forgetting = partial(Step, f"remove {store.directory}")
         if store.imported.exists():
-            ask(f"Forget the imported cluster '{name}'?")
-            _forget(store)
-            progress(
-                "", "the machines still exist, because they belong to the cluster's home workspace"
-            )
-            return []
+            question = f"Forget the imported cluster '{name}'?"
+            return [forgetting(partial(_forget_import, store, progress), question=question)]
         state = store.read()
-        cluster = (
-            Cluster.from_state(store, state)
-            if state
-            else _reconstruct_cluster(store, has_directory)
-        )
+        cluster = visit.cluster if state else _reconstruct_cluster(store, has_directory)
         machines = cluster.driver.machines(cluster.spec)
-        names = [machine.name for machine in machines]
-        if not names and not has_directory:
+        if not machines and not has_directory:
             raise no_such_cluster(store)
         created = [machine for machine in machines if machine.driver != "static"]
         if forget:
             _refuse_orphans(cluster, created)
-            _show_unlock_key(store, show)
-            ask(f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are.")
-            _forget(store)
-            return []
+            question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
+            return [forgetting(partial(_forget, store), _unlock_key(store), question=question)]
         servers = [machine.name for machine in machines if machine.driver == "static"]
         _read_inventories(cluster, progress)
-        is_shown = bool(servers) or accept is not None
+        is_shown = bool(servers) or accept is not None or visit.check
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
         departure = Departure.plan(cluster, sessions, survey, servers)
-        if is_shown:
-            for effect in (*_effects(survey, created, departure), *saved_volumes.of_removal(store)):
-                show(effect)
-        ask(_question(name, created, departure))
+        effects = (
+            [*_effects(survey, created, departure), *saved_volumes.of_removal(store)]
+            if is_shown
+            else []
+        )
+        run = partial(remove, cluster, sessions, departure, [m.name for m in machines], servers)
+        return [
+            Step(
+                f"remove cluster {name}", run, effects, question=_question(name, created, departure)
+            )
+        ]
+
+    def remove(
+        cluster: Cluster,
+        sessions: SessionPool,
+        departure: Departure,
+        names: list[str],
+        servers: list[str],
+    ) -> list[str]:
         released = departure.carry_out(cluster, sessions, progress)
         sessions.close()
         # A declared machine may have left volumes or files even if the machine does not exist.
-        everyone = list(dict.fromkeys([*names, *(cluster.declaration.names if state else ())]))
+        declared = cluster.declaration.names if store.state_file.exists() else ()
+        everyone = list(dict.fromkeys([*names, *declared]))
         spec = cluster.spec
 
         def destroy(machine: str) -> None:
@@ -125,7 +138,15 @@ def down(
         for machine in everyone:
             remove_context(ClusterMachine(cluster, machine))
         store.remove()
-    return names
+        return names
+
+    with unlinked(store):
+        return change(workspace, name, plan, scope="files", destroys=True, consent=consent) or []
+
+
+def _forget_import(store: ClusterStore, progress: Progress) -> None:
+    _forget(store)
+    progress("", "the machines still exist, because they belong to the cluster's home workspace")
 
 
 def _read_inventories(cluster: Cluster, progress: Progress) -> None:
@@ -233,11 +254,12 @@ def _refuse_orphans(cluster: Cluster, created: Sequence[Machine]) -> None:
     )
 
 
-def _show_unlock_key(store: ClusterStore, show: Callable[[Effect], object]) -> None:
+def _unlock_key(store: ClusterStore) -> list[Effect]:
     with suppress(DataError):  # Damaged secrets must not keep a cluster from being forgotten.
         if autolock.KEY in store.read_secrets():
             advice = "managers need it after a restart; `docker swarm unlock-key` prints it"
-            show(Effect("delete", "the", "swarm's unlock key", details=advice))
+            return [Effect("delete", "the", "swarm's unlock key", details=advice)]
+    return []
 
 
 def _forget(store: ClusterStore) -> None:

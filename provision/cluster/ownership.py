@@ -10,7 +10,7 @@ import dataclasses
 import getpass
 import socket
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from provision import grouping
@@ -37,27 +37,6 @@ _WRITE = (
 
 # An empty mark distinguishes a node that keeps its certificate from one of an earlier release.
 _CLEAR = f"if [ -e /etc/docker/tls/cert.pem ]; then {_WRITE}; else rm -f {MARK}; fi"
-
-
-@contextmanager
-def open_owned(workspace: Path, name: str, *, machines_only: bool = False) -> Iterator[Cluster]:
-    """Lock and open a cluster to change its nodes.
-
-    Parameters:
-        machines_only: the command only stops or removes machines. A machine is its creator's to
-            stop or remove, even if another cluster has adopted it.
-
-    Raises:
-        UsageError: see ``Cluster.open_for_change`` and ``require_owner``.
-    """
-    with Cluster.open_for_change(workspace, name) as cluster:
-        with SessionPool() as sessions:
-            if machines_only:
-                owner.refuse_lost_secrets(cluster)
-                owner.refuse_replaced_home(cluster, look(cluster, sessions, parts=["owner"]))
-            else:
-                require_owner(cluster, sessions)
-        yield cluster
 
 
 def require_owner(cluster: Cluster, sessions: Sessions, *, check: bool = False) -> None:

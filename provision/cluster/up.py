@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,10 +17,13 @@ from provision.cluster import old_up, ownership, servers
 from provision.cluster.act import port_restriction
 from provision.cluster.act.creation import create_missing, prepare, raise_failures
 from provision.cluster.act.phases import Phase, run_phases
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul.settings import take_from_nodes
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data import volume_copy
+from provision.cluster.gate import passage
+from provision.cluster.gate.passage import Visit
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Shape as Shape
@@ -29,7 +33,7 @@ from provision.cluster.nodes.removal import reduce
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.planning import inventory_plan
 from provision.cluster.planning.driver_choice import remove_failed_attempt
-from provision.cluster.planning.plan import Plan, propose, refuse, with_dry_run
+from provision.cluster.planning.plan import Plan, Proposal, propose, refuse, with_dry_run
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.survey import preflight, versions
@@ -41,7 +45,6 @@ from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.swarm.restart import configure
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineSpec
-from provision.machines.store import ClusterStore
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.terminal import quantity
 from provision.transport.pool import SessionPool
@@ -82,12 +85,19 @@ def phases(*, has_consul: bool = True) -> list[Phase[UpContext]]:
     """Return the phases of `up`, in order."""
     software = "Docker and Consul" if has_consul else "Docker"
     return [
-        Phase("Leaving nodes", remove_nodes, changes=("promote", "demote", "remove")),
-        Phase("Node image", prepare_image),
-        Phase("Machines", create_machines, changes=("create", "adopt", "start", "resize")),
-        Phase("Connections", connect),
-        Phase("Restarts", restart_machines),
-        Phase(software, install, changes=("configure", "restart")),
+        Phase(
+            "Leaving nodes", remove_nodes, ("promote", "demote", "remove"), "remove surplus nodes"
+        ),
+        Phase("Node image", prepare_image, (), "prepare the network and the image"),
+        Phase(
+            "Machines",
+            create_machines,
+            ("create", "adopt", "start", "resize"),
+            "create, start and resize machines",
+        ),
+        Phase("Connections", connect, (), "connect to the nodes, and mark them as this cluster's"),
+        Phase("Restarts", restart_machines, (), "restart resized VMs"),
+        Phase(software, install, ("configure", "restart"), f"install and configure {software}"),
     ]
 
 
@@ -152,8 +162,11 @@ def up(
         MachineError: a machine could not be created, or a playbook failed on it.
     """
     output = output or CommandOutput()
-    store = ClusterStore(workspace, name)
-    with store.lock(), linked(store), SessionPool() as sessions:
+    seconds: dict[str, float] = {}
+
+    def steps(visit: Visit) -> list[Step]:
+        store, sessions = visit.store, visit.sessions
+        visit.cleanup.enter_context(linked(store))
         proposal = propose(
             store,
             request_of(options, name),
@@ -166,42 +179,84 @@ def up(
             progress=output.progress,
         )
         raise_failures(proposal.failures, "cannot be adopted")
-        cluster, plan, choice = proposal.cluster, proposal.plan, proposal.choice
-        if plan.needs_approval:
-            _ask(with_dry_run(proposal, sessions) if install else plan, approve, consent)
-        elif losses := [effect for effect in plan.effects if effect.loses_data]:
-            consent = consent or Consent()
-            replace(consent, yes=consent.yes or consent.delete_volumes).ask(losses)
-        specs, has_consul = proposal.specs, cluster.has_consul
-        output.heading(f"{name} · {quantity(len(specs), 'node')} · {cluster.driver.name}")
-        if choice.reason:
-            output.progress("", f"driver {choice.driver}: {choice.reason}")
-        if not plan.needs_approval:
-            _announce(plan, output)
-        _announce_addresses(plan, output)
-        if choice.abandoned:
-            remove_failed_attempt(choice.abandoned)
-            cluster.subnet = cluster.declaration.subnet
+        cluster, plan = proposal.cluster, proposal.plan
         context = UpContext(
-            plan, cluster, sessions, output, specs, wait, install, {}, baked, proposal.survey
+            plan,
+            cluster,
+            sessions,
+            output,
+            proposal.specs,
+            wait,
+            install,
+            {},
+            baked,
+            proposal.survey,
         )
-        if install:
-            versions.prepare(
-                cluster, sessions, skip=[*plan.nodes("create"), *proposal.survey.silent]
+        if plan.needs_approval:
+            visit.refuse_loss()
+        is_shown = plan.needs_approval or visit.check
+        if is_shown and install:
+            plan = with_dry_run(proposal, sessions)
+        if plan.needs_approval and not visit.check:
+            _approve(plan, approve, consent)
+
+        def step(phase: Phase[UpContext]) -> Step:
+            changes = [c for c in plan.changes if c.verb in phase.changes and visit.check]
+            return Step(
+                phase.description,
+                lambda: seconds.update(run_phases([phase], context)),
+                details=[f"{c.verb} {c.node}: {c.details}" for c in changes],
             )
-        seconds = run_phases(phases(has_consul=has_consul), context)
-        cluster.project.store_variables(store)
-        joined = _joined_nodes(context) if install else ()
-        had_consul = plan.old is not None and plan.old.has_consul
-        awaits_consul = (
-            bool(joined)
-            and has_consul
-            and (not had_consul or is_consul_unformed(cluster.view(sessions)))
+
+        return [
+            Step(
+                f"prepare cluster {name} for {quantity(len(proposal.specs), 'node')}",
+                partial(_begin, context, proposal),
+                [effect for effect in plan.effects if is_shown or effect.loses_data],
+                question="Continue?" if plan.needs_approval else "",
+            ),
+            *map(step, phases(has_consul=cluster.has_consul)),
+            Step("save the settings", partial(_finish, context, seconds)),
+        ]
+
+    answers = consent or Consent(yes=approve is not None)
+    result: Up = passage.change(workspace, name, steps, scope="state", consent=answers)
+    return result
+
+
+def _begin(context: UpContext, proposal: Proposal) -> None:
+    cluster, plan, output, choice = context.cluster, context.plan, context.output, proposal.choice
+    output.heading(
+        f"{cluster.name} · {quantity(len(context.specs), 'node')} · {cluster.driver.name}"
+    )
+    if choice.reason:
+        output.progress("", f"driver {choice.driver}: {choice.reason}")
+    if not plan.needs_approval:
+        _announce(plan, output)
+    _announce_addresses(plan, output)
+    if choice.abandoned:
+        remove_failed_attempt(choice.abandoned)
+        cluster.subnet = cluster.declaration.subnet
+    if context.install:
+        versions.prepare(
+            cluster, context.sessions, skip=[*plan.nodes("create"), *proposal.survey.silent]
         )
-        return Up(cluster, context.machines, joined, seconds, awaits_consul)
 
 
-def _ask(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
+def _finish(context: UpContext, seconds: Mapping[str, float]) -> Up:
+    cluster, old = context.cluster, context.plan.old
+    cluster.project.store_variables(cluster.store)
+    joined = _joined_nodes(context) if context.install else ()
+    had_consul = old is not None and old.has_consul
+    awaits_consul = (
+        bool(joined)
+        and cluster.has_consul
+        and (not had_consul or is_consul_unformed(cluster.view(context.sessions)))
+    )
+    return Up(cluster, context.machines, joined, seconds, awaits_consul)
+
+
+def _approve(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | None) -> None:
     if approve is None and consent is None:
         action = "remove or demote" if plan.reduces else "reconfigure"
         raise UsageError(
@@ -209,7 +264,6 @@ def _ask(plan: Plan, approve: Callable[[Plan], None] | None, consent: Consent | 
         )
     if approve is not None:
         approve(plan)
-    (consent or Consent(yes=True)).ask(plan.effects)
 
 
 def _announce(plan: Plan, output: CommandOutput) -> None:

@@ -53,7 +53,14 @@ def examine() -> list[Diagnosis]:
     A check only fails if no driver can create machines.
     """
     containers, providers = _container_checks(), _provider_checks()
-    checks = [*windows_subsystem(), *containers, ssh_client(), *_vm_programs(), *providers]
+    checks = [
+        *windows_subsystem(),
+        *containers,
+        ssh_client(),
+        restic(),
+        *_vm_programs(),
+        *providers,
+    ]
     has_containers = all(check.status != "fail" for check in containers)
     has_vms = any(check.status == "ok" for check in providers)
     checks.append(_automatic_driver(has_containers=has_containers, has_vms=has_vms))
@@ -269,6 +276,15 @@ def ssh_client() -> Diagnosis:
         return Diagnosis("ssh client", "warn", "not installed", how_to_install("ssh"))
     version = processes.run([path, "-V"], capture_output=True, text=True).stderr
     return Diagnosis("ssh client", "ok", version.split(",")[0].strip())
+
+
+def restic() -> Diagnosis:
+    if (path := shutil.which("restic")) is None:
+        return Diagnosis(
+            "restic", "warn", "not installed; backups need it", how_to_install("restic")
+        )
+    version = processes.run([path, "version"], capture_output=True, text=True).stdout
+    return Diagnosis("restic", "ok", version.partition(" compiled")[0].strip())
 
 
 def kernel_features(name: str, lacking: Sequence[kernel.Feature]) -> Diagnosis:

@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from pathlib import Path
 
+from provision.access.homes import constraints, data_of, replicas
+from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, DeclaredNode
 from provision.cluster.nodes.former_servers import Departure
+from provision.cluster.ownership import require_owner
+from provision.cluster.survey import owner
+from provision.cluster.survey.answers import meets
 from provision.cluster.survey.look import look
+from provision.compose.conflicts import Rows
+from provision.compose.stack import Stack
 from provision.machines.installing import how_to_install
 from provision.transport.pool import SessionPool
 
@@ -40,3 +50,36 @@ def release_servers(cluster: Cluster, servers: Collection[str]) -> set[str]:
     with SessionPool() as sessions:
         departure = Departure.plan(cluster, sessions, look(cluster, sessions), servers)
         return departure.carry_out(cluster, sessions, lambda machine, line: None)
+
+
+@contextmanager
+def open_owned(workspace: Path, name: str, *, machines_only: bool = False) -> Iterator[Cluster]:
+    """Lock and open a cluster to change its nodes, or only its machines."""
+    with Cluster.open_for_change(workspace, name) as cluster:
+        with SessionPool() as sessions:
+            if machines_only:
+                owner.refuse_lost_secrets(cluster)
+                owner.refuse_replaced_home(cluster, look(cluster, sessions, parts=["owner"]))
+            else:
+                require_owner(cluster, sessions)
+        yield cluster
+
+
+def open_machines(
+    machines: Sequence[ClusterMachine], *, machines_only: bool = False
+) -> AbstractContextManager[Cluster]:
+    """Lock and open the cluster of some machines."""
+    store = machines[0].cluster.store
+    return open_owned(store.root, store.name, machines_only=machines_only)
+
+
+def volume_warnings(manager: Engine, stack: Stack, services: Rows) -> Iterator[str]:
+    """Yield a warning per single replica with local data that several nodes can run."""
+    for spec in stack.services:
+        nodes = [
+            row
+            for row in manager.get("/nodes")
+            if all(meets(row, text) for text in constraints(spec))
+        ]
+        if replicas(spec) == 1 and len(nodes) > 1 and (data := ", ".join(data_of(spec))):
+            yield f"service {spec['Name']} can move to another node, without the data in {data}"

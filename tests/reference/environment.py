@@ -13,7 +13,10 @@ SECTIONS = {
         "PROVISION_CLUSTER": "Name of the cluster, unless `--cluster` is given.",
         "PROVISION_DIR": "The only folder in which to keep and look for the "
         "[state of clusters](../clusters.md#state-and-secrets).",
-        "PROVISION_PASSPHRASE": "Passphrase of an [exported cluster](../sharing.md).",
+        "PROVISION_PASSPHRASE": "Passphrase of an [exported cluster](../sharing.md), and of "
+        "backups without a password of their own.",
+        "RESTIC_REPOSITORY": "Place of a cluster's [backups](../data.md#back-up).",
+        "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too.",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
@@ -22,6 +25,7 @@ SECTIONS = {
     },
     "Folders and terminal": {
         "XDG_STATE_HOME": "Replaces `~/.local/state`, which has the state of clusters.",
+        "XDG_DATA_HOME": "Replaces `~/.local/share`, which has backups.",
         "XDG_CACHE_HOME": "Replaces `~/.cache`, which has downloads.",
         "TMPDIR": "Folder for temporary files. If it is set, base images are built there and not "
         "in memory.",

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import partial, wraps
 from typing import Any
 
 import click
@@ -18,18 +18,42 @@ from provision.agent.docker.service import mode_of, with_digest
 from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
+from provision.cli import context
 from provision.cli.deploy import waiting_options
 from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
+from provision.cli.operation import gated
 from provision.cli.output import progress
+from provision.cluster.act.steps import Step
 from provision.errors import TaskFailed, UsageError
 
 Spec = dict[str, Any]
 
 
+def _one_step(function: Callable[..., None]) -> Callable[..., None]:
+    """Take a whole command through the gate."""
+
+    @wraps(function)
+    def run(**options: Any) -> None:
+        from provision.cluster.gate import passage
+
+        step = Step(f"run `service {function.__name__}`", partial(function, **options))
+        common = context.settings(click.get_current_context())
+        passage.change(
+            common.workspace,
+            common.cluster,
+            lambda visit: [step],
+            scope="services",
+            destroys=function.__name__ == "rm",
+        )
+
+    return gated(run)
+
+
 @alias("provision service scale")
 @waiting_options
 @click.argument("counts", nargs=-1, required=True, metavar="SERVICE=N...")
+@_one_step
 def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
     """Set the number of tasks of services, and wait until they run."""
     replicas = {}
@@ -64,6 +88,7 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
 @click.option("--with-registry-auth", is_flag=True, help="Send registry credentials to nodes.")
 @waiting_options
 @click.argument("name", metavar="SERVICE")
+@_one_step
 def update(
     name: str,
     replicas: int | None,
@@ -122,6 +147,7 @@ def update(
 @alias("provision service rollback")
 @waiting_options
 @click.argument("service")
+@_one_step
 def rollback(service: str, detach: bool, timeout: float) -> None:
     """Undo the last update of a service."""
     _roll_back(service, detach=detach, timeout=timeout)
@@ -129,6 +155,7 @@ def rollback(service: str, detach: bool, timeout: float) -> None:
 
 @alias("provision service rm")
 @click.argument("names", nargs=-1, required=True, metavar="SERVICE...")
+@_one_step
 def rm(names: tuple[str, ...]) -> None:
     """Remove services, if all of them exist."""
     with manager() as engine:

@@ -5,14 +5,19 @@ from __future__ import annotations
 import shlex
 import tempfile
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import click
 
 from provision.cli.context import common_options, complete_nodes, settings
-from provision.cli.operation import open_cluster
+from provision.cli.operation import (
+    change_services,
+    gated,
+)
 from provision.cli.output import progress, steps
 from provision.cli.shape_options import pairs
+from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 
@@ -36,6 +41,7 @@ from provision.errors import UsageError
 @common_options
 @click.argument("images", nargs=-1, required=True, metavar="IMAGE...")
 @click.pass_context
+@gated
 def push(
     ctx: click.Context,
     /,
@@ -50,17 +56,25 @@ def push(
     IMAGE is the name of an image on this machine or on a manager of the cluster, or an archive from
     `docker save` or `provision image pack`. Nodes that already have the image are skipped.
     """
+    from provision.cluster.cluster import Cluster
     from provision.cluster.images import registry
     from provision.cluster.images.push import nodes_of
     from provision.cluster.images.push import push as push_to_nodes
-    from provision.cluster.images.source import image_sources
+    from provision.cluster.images.source import ImageSource, image_sources
 
     if to_registry and (check or force or pattern != "all"):
         raise UsageError("--registry cannot be used with --nodes, --check, or --force")
-    cluster = open_cluster(ctx)
-    nodes = nodes_of(cluster, pattern)
     exit_code = 0
-    for source in image_sources(cluster, images):
+
+    def plan(cluster: Cluster) -> list[Step]:
+        nodes = nodes_of(cluster, pattern)
+        return [
+            Step(f"push {', '.join(source.images)}", partial(send, cluster, nodes, source))
+            for source in image_sources(cluster, images)
+        ]
+
+    def send(cluster: Cluster, nodes: list[str], source: ImageSource) -> None:
+        nonlocal exit_code
         for name in source.images:
             progress("", f"{name} from {source.location}")
         if to_registry:
@@ -76,6 +90,8 @@ def push(
             counts = {outcome: outcomes.count(outcome) for outcome in _OUTCOMES}
             summary = [f"{count} {outcome}" for outcome, count in counts.items() if count]
             click.echo(", ".join(summary))
+
+    change_services(ctx, plan, rehearses=check)
     return exit_code
 
 
@@ -228,6 +244,7 @@ def _two_paths(text: str, option: str) -> tuple[str, str]:
 )
 @common_options
 @click.pass_context
+@gated
 def registry(
     ctx: click.Context,
     /,
@@ -238,8 +255,7 @@ def registry(
 ) -> None:
     """Run a private registry in the swarm.
 
-    The registry uses TLS, and only the cluster's nodes have access to it. Run this command again
-    after you add nodes.
+    The registry uses TLS, and only the cluster's nodes have access to it.
     """
     from provision.cli.console import open_output
     from provision.cluster.images import registry as registries

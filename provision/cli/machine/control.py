@@ -9,9 +9,13 @@ from __future__ import annotations
 import click
 
 from provision.cli.console import open_output
-from provision.cli.context import common_options, settings
+from provision.cli.context import common_options
 from provision.cli.machine import find_machines, names_argument
-from provision.cli.operation import confirm, consent, delete_volumes_option
+from provision.cli.operation import (
+    consent,
+    delete_volumes_option,
+    gated,
+)
 from provision.cli.output import progress
 from provision.errors import UsageError
 
@@ -20,6 +24,7 @@ from provision.errors import UsageError
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def start(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Start machines.
 
@@ -32,8 +37,12 @@ def start(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def stop(ctx: click.Context, /, names: tuple[str, ...]) -> None:
-    """Shut machines down."""
+    """Shut machines down.
+
+    Services with data on them wait until they run again.
+    """
     _stop(ctx, names, kill=False)
 
 
@@ -41,6 +50,7 @@ def stop(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def kill(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Power machines off without a shutdown."""
     _stop(ctx, names, kill=True)
@@ -50,6 +60,7 @@ def kill(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def restart(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Restart machines."""
     _start(ctx, names, stop_first=True)
@@ -62,6 +73,7 @@ def restart(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def rm(
     ctx: click.Context, /, names: tuple[str, ...], force: bool, yes: bool, delete_volumes: bool
 ) -> None:
@@ -76,7 +88,6 @@ def rm(
             "the name of the machine is missing", hint="run `provision machine ls` to list machines"
         )
     machines = find_machines(ctx, names)
-    settings(ctx).refuse_loss(machines)
     answers = consent(yes=yes or force, delete_volumes=delete_volumes)
     remove_all(machines, force=force, consent=answers, progress=progress)
 
@@ -85,6 +96,7 @@ def rm(
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Set up Docker on machines again."""
     from provision.cluster.machine.lifecycle import provision
@@ -97,6 +109,7 @@ def provision(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
     """Upgrade Docker on machines, one at a time.
 
@@ -119,6 +132,7 @@ def upgrade(ctx: click.Context, /, names: tuple[str, ...]) -> None:
 @names_argument
 @common_options
 @click.pass_context
+@gated
 def regenerate_certs(
     ctx: click.Context, /, names: tuple[str, ...], force: bool, client_certs: bool
 ) -> None:
@@ -129,12 +143,15 @@ def regenerate_certs(
     from provision.cluster.machine.lifecycle import regenerate
 
     machines = find_machines(ctx, names)
-    machine_names = ", ".join(machine.name for machine in machines)
-    confirm(
-        f"Replace certificates and restart Docker on {machine_names}?", yes=force, option="--force"
-    )
+    answers = consent(yes=force, option="--force")
     with open_output(ctx) as output:
-        regenerate(machines, client=client_certs, progress=output.progress, subscribers=[output])
+        regenerate(
+            machines,
+            client=client_certs,
+            consent=answers,
+            progress=output.progress,
+            subscribers=[output],
+        )
 
 
 def _start(ctx: click.Context, names: tuple[str, ...], *, stop_first: bool) -> None:

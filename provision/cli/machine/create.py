@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 import click
 
 from provision.cli.context import Settings, common_options, settings
+from provision.cli.operation import gated
 from provision.cli.output import steps
 from provision.cli.shape_options import CPUS, DISK, IMAGE_HELP, MEMORY
 from provision.errors import UsageError
@@ -125,6 +126,7 @@ def _unsupported_options(function: F) -> F:
 @click.argument("name")
 @common_options
 @click.pass_context
+@gated
 def create(ctx: click.Context, /, **options: Any) -> None:
     """Create a machine with Docker, or adopt a server.
 

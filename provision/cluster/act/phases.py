@@ -32,11 +32,13 @@ class Phase(Generic[Context]):
         title: the name in the output.
         run: the function that does the work. It may set the result that is shown.
         changes: the kinds of planned changes that the phase makes, for `provision plan`.
+        description: see ``Step``.
     """
 
     title: str
     run: Callable[[Context, PhaseOutput], None]
     changes: Sequence[str] = ()
+    description: str = ""
 
 
 def run_phases(

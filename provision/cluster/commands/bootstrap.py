@@ -18,19 +18,22 @@ from provision.cluster import ownership
 from provision.cluster.act import port_restriction
 from provision.cluster.act.phases import Phase, run_phases
 from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.credentials import consul_tls
 from provision.cluster.data import volume_copy
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
+from provision.cluster.images.registry import trust_everywhere
 from provision.cluster.node_variables import declared_variables, require_readable
 from provision.cluster.operation import Operation
 from provision.cluster.planning.without_consul import refuse_dependent_settings
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.cluster.survey import network_check
-from provision.cluster.swarm import restart
+from provision.cluster.swarm import restart, returning
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -131,49 +134,82 @@ def bootstrap(
         MachineError: a port is blocked, a playbook failed, or a check did not pass in time.
     """
     changes: dict[str, Any] = {k: v for k, v in (declared or {}).items() if v is not None}
-    with SessionPool() as sessions, Cluster.open_for_change(workspace, name) as cluster:
+    output = output or CommandOutput()
+
+    def prepare(cluster: Cluster) -> None:
         cluster.use_settings(project, variables)
         require_readable(cluster)
         _refuse_other_declaration(cluster)
         if "swarm" not in parts:
             cluster.require_consul()
-        elif not cluster.has_consul:
-            parts = ("swarm",)
-        context = BootstrapContext(cluster, sessions, output or CommandOutput(), check)
-        context.skip_network_check = skip_network_check
-        operation = Operation(
-            cluster, sessions, partial(context.output.progress, ""), [context.output]
-        )
-        # With new values or autolock, the saved state changes after each playbook, so the parts
-        # cannot run in parallel.
-        parallel = not changes and cluster.declaration.autolock is None and not check
         cluster.require_machines()
         network_check.declared_mtu(
             declared_variables(cluster, cluster.declaration.managers[0].name)
         )
-        ownership.require_owner(cluster, sessions, check=check)
-        with _declare_with_rollback(context, changes):
-            # The first phase finds out what exists, and that decides which parts follow.
-            run_phases(phases(parts, parallel=parallel)[:1], context, dry_run=check)
-            if cluster.has_consul and _note_first_bootstrap(context):
-                parts = ("consul", *parts)
-            if "consul" not in parts:
-                context.consul_started.set()
-            if not check:
-                port_restriction.apply(cluster, sessions, context.output.progress)
-            if not skip_network_check:
-                run_phases([Phase("Network", partial(check_network, parts=parts))], context)
-            if not check:
-                ownership.record_forming(cluster, sessions, list(dict.fromkeys(parts)))
-                volume_copy.put_back(operation)
-                if "swarm" in parts:
-                    # The playbook would activate nodes that an interrupted restart has paused.
-                    restart.resume(operation)
-            run_phases(phases(parts, parallel=parallel)[1:], context, dry_run=check)
+
+    def plan(visit: Visit) -> list[Step]:
+        cluster, operation = visit.cluster, visit.operation(Operation)
+        context = BootstrapContext(cluster, visit.sessions, output, check)
+        context.skip_network_check = skip_network_check
+        wanted = parts if cluster.has_consul else ("swarm",)
+        steps = [
+            Step(
+                f"form {' and '.join(wanted)}",
+                partial(_form_all, context, operation, wanted, changes),
+            )
+        ]
+        if "swarm" in wanted and not check:
+            steps += [
+                Step("give nodes their labels", partial(returning.welcome, operation)),
+                Step("end replacements and pins", partial(volume_copy.conclude, operation)),
+            ]
         if not check:
+            steps.append(
+                Step("save the settings", partial(cluster.project.store_variables, visit.store))
+            )
+        return steps
+
+    change(
+        workspace,
+        name,
+        plan,
+        rehearses=check,
+        prepare=prepare,
+        progress=output.progress,
+        subscribers=[output],
+    )
+
+
+def _form_all(
+    context: BootstrapContext,
+    operation: Operation,
+    parts: Sequence[str],
+    changes: Mapping[str, Any],
+) -> None:
+    cluster, sessions, check = context.cluster, context.sessions, context.check
+    # With new values or autolock, the saved state changes after each playbook, so the parts cannot
+    # run in parallel.
+    parallel = not changes and cluster.declaration.autolock is None and not check
+    with _declare_with_rollback(context, changes):
+        # The first phase finds out what exists, and that decides which parts follow.
+        run_phases(phases(parts, parallel=parallel)[:1], context, dry_run=check)
+        if cluster.has_consul and _note_first_bootstrap(context):
+            parts = ("consul", *parts)
+        if "consul" not in parts:
+            context.consul_started.set()
+        if not check:
+            port_restriction.apply(cluster, sessions, context.output.progress)
+        if not context.skip_network_check:
+            run_phases([Phase("Network", partial(check_network, parts=parts))], context)
+        if not check:
+            ownership.record_forming(cluster, sessions, list(dict.fromkeys(parts)))
+            volume_copy.put_back(operation)
             if "swarm" in parts:
-                volume_copy.conclude(operation)
-            cluster.project.store_variables(cluster.store)
+                # The playbook would activate nodes that an interrupted restart has paused.
+                restart.resume(operation)
+                returning.remember_labels(operation)
+                trust_everywhere(operation)
+        run_phases(phases(parts, parallel=parallel)[1:], context, dry_run=check)
 
 
 def _refuse_other_declaration(cluster: Cluster) -> None:

@@ -6,15 +6,19 @@ import dataclasses
 import secrets
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from pathlib import Path
 
 from provision.access.swarm import answering_manager
 from provision.access.view import Node
 from provision.agent.engine_api import segment
+from provision.cluster.act.steps import Step
 from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
+from provision.cluster.gate.passage import Visit, change
+from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.removal import forget_certificates, remove_from_clusters
 from provision.cluster.nodes.roles import cluster_state
 from provision.cluster.operation import Operation, convert_no_answer
@@ -24,7 +28,7 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.survey.model import Service, Survey
 from provision.cluster.survey.restart import fates
-from provision.cluster.swarm import pins
+from provision.cluster.swarm import pins, returning
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, wait_for_moves
 from provision.cluster.swarm.state import data_root
 from provision.cluster.up import up
@@ -67,18 +71,8 @@ def replace(
         MachineError: a step failed.
     """
 
-    def ask(planned: Sequence[Effect], question: str) -> None:
-        if approve is not None:
-            approve([effect.subject for effect in planned if effect.verb == "delete"])
-        (consent or Consent(yes=True)).ask(planned, question)
-
-    with Operation.open(
-        workspace,
-        name,
-        progress=lambda line: output.progress("", line),
-        subscribers=[output],
-        complete=False,
-    ) as operation:
+    def steps(visit: Visit) -> list[Step]:
+        operation = visit.operation(Operation)
         cluster, old = operation.cluster, operation.cluster.node(node)
         declaration = cluster.declaration
         if declaration.node(old.name).is_server:
@@ -98,30 +92,56 @@ def replace(
             and not (force and operation.view.check_connection(old))
         ):
             operation.progress(f"{old.name}: continuing its interrupted replacement")
-            parts = saved.parts
-        else:
-            saved = _prepare(operation, old, saved, ask, force=force, wait=wait, copy=copy)
-            state = remove_from_clusters(operation, old, force=force, force_cost=True, wait=wait)
-            parts = state.parts
+            return rebuilding(old, saved.parts)
+        parts = cluster_state(operation).parts
+        saving = _saving(operation, old, saved, force=force, wait=wait, copy=copy)
+        if approve is not None:
+            approve([effect.subject for effect in saving.effects if effect.verb == "delete"])
+
+        def destroy() -> None:
+            returning.remember_labels(operation, leaving=[old.name])
+            remove_from_clusters(operation, old, force=force, force_cost=True, wait=wait)
             cluster.declaration = declaration
-            _destroy(operation, old, saved)
-    up(workspace, name, {}, driver=None, output=output)
-    if parts:
-        bootstrap(workspace, name, parts, output=output)
-    output.progress(old.name, "replaced")
+            _destroy(operation, old, saved_volumes.read(cluster.store, old.name))
+            visit.sessions.close()
+
+        return [
+            saving,
+            Step(f"destroy the machine of {old.name}", destroy),
+            *rebuilding(old, parts),
+        ]
+
+    def rebuilding(old: Node, parts: Sequence[str]) -> list[Step]:
+        def join() -> None:
+            if parts:
+                bootstrap(workspace, name, parts, output=output)
+            output.progress(old.name, "replaced")
+
+        create = partial(up, workspace, name, {}, driver=None, output=output)
+        return [Step(f"create {old.name} again", create), Step("let it join the cluster", join)]
+
+    change(
+        workspace,
+        name,
+        steps,
+        destroys=True,
+        prepare=require_readable,
+        consent=consent or Consent(yes=True),
+        progress=output.progress,
+        subscribers=[output],
+    )
 
 
-def _prepare(
+def _saving(
     operation: Operation,
     node: Node,
     saved: SavedVolumes | None,
-    ask: Callable[[Sequence[Effect], str], None],
     *,
     force: bool,
     wait: float,
     copy: bool,
-) -> SavedVolumes | None:
-    """Look, plan and ask, then save the node's volumes. Return their copy, if there is one."""
+) -> Step:
+    """Return the step that saves the node's volumes, with the effects of the replacement."""
     cluster = operation.cluster
     survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=[node.name])
     state = cluster_state(operation)
@@ -140,29 +160,37 @@ def _prepare(
         images = _local_images(operation, survey, node)
         cargo = volume_copy.measure(operation, node, images)
         carried = set(cargo.sizes)
-    question = f"Replace {node.name}, and destroy its machine?"
-    ask(plan(survey, node.name, carried, force=force), question)
-    versions.prepare(cluster, operation.sessions, skip=[node.name] if force else [])
-    if not cargo.volumes:
-        if saved and not has_copy:
-            saved.remove()
-        return saved if has_copy else None
-    mark = f"{data_root(operation, node)}/provision-replacing-{secrets.token_hex(8)}"
-    operation.view.output(node, "sh", "-ec", 'touch "$0"; sync "$0"', mark, action="write a file")
-    folder = saved_volumes.folder_of(cluster.store, node.name)
-    saved = SavedVolumes(folder, mark, state.parts, saved.stopped if saved else [])
-    saved.write()
-    try:
-        with convert_no_answer():
-            _drain(operation, survey, node, carried, wait)
-            volume_copy.save(operation, node, cargo, saved)
-    except MachineError as error:
-        error.hint = (
-            f"{node.name} still has its data, but may be drained; run the same command again, or "
-            "`provision bootstrap` to cancel the replacement"
+
+    def save(saved: SavedVolumes | None) -> None:
+        versions.prepare(cluster, operation.sessions, skip=[node.name] if force else [])
+        if not cargo.volumes:
+            if saved and not has_copy:
+                saved.remove()
+            return
+        mark = f"{data_root(operation, node)}/provision-replacing-{secrets.token_hex(8)}"
+        operation.view.output(
+            node, "sh", "-ec", 'touch "$0"; sync "$0"', mark, action="write a file"
         )
-        raise
-    return saved
+        folder = saved_volumes.folder_of(cluster.store, node.name)
+        saved = SavedVolumes(folder, mark, state.parts, saved.stopped if saved else [])
+        saved.write()
+        try:
+            with convert_no_answer():
+                _drain(operation, survey, node, carried, wait)
+                volume_copy.save(operation, node, cargo, saved)
+        except MachineError as error:
+            error.hint = (
+                f"{node.name} still has its data, but may be drained; run the same command again, "
+                "or `provision bootstrap` to cancel the replacement"
+            )
+            raise
+
+    return Step(
+        f"drain {node.name}, and save the volumes that are kept",
+        partial(save, saved),
+        plan(survey, node.name, carried, force=force),
+        question=f"Replace {node.name}, and destroy its machine?",
+    )
 
 
 def plan(survey: Survey, node: str, carried: Collection[str], *, force: bool) -> list[Effect]:
@@ -232,7 +260,9 @@ def _drain(
             if task.service == service.name and hosts.get(task.node)
         )
         for service in staying
-        if service.mode == "Replicated" and service.allowed_on != {node.name}
+        if service.mode == "Replicated"
+        and service.allowed_on != {node.name}
+        and not service.has_home
     }
     pins.pin(operation, manager, homes)
     operation.module(manager, "docker_node", {"hostname": identity, "availability": "drain"})

@@ -17,6 +17,9 @@ from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.data.restic import LastBackup
+from provision.cluster.gate.unfinished import Work
+from provision.cluster.gate.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
@@ -128,6 +131,7 @@ class Status:
         origin: the source of an imported cluster; None if this workspace created the cluster.
         warnings: problems that do not make the cluster unhealthy.
         services: the users' services; None if no manager lists them.
+        unfinished: what interrupted or running commands have begun.
     """
 
     cluster: Cluster
@@ -137,6 +141,8 @@ class Status:
     origin: Origin | None = None
     warnings: Sequence[str] = ()
     services: Sequence[published.Service] | None = None
+    unfinished: Sequence[Work] = ()
+    last_backup: LastBackup | None = None
 
     @property
     def healthy(self) -> bool:
@@ -181,8 +187,11 @@ def status(workspace: Path, name: str) -> Status:
             unreachable=unreachable,
             more_sessions=lambda: stack.enter_context(SessionPool()),
         )
+        pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
+        work = pool.submit(
+            lambda: list(read_unfinished(cluster.store, view if any_running else None))
+        )
         if any_running:
-            pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
             consul_checks = (*consul.checks(view.consul), catalog, version_checks.consul)
             all_checks = (
                 *tls_checks.CHECKS,
@@ -201,11 +210,22 @@ def status(workspace: Path, name: str) -> Status:
             if needs_repair and (causes := network.find_blocked(declared)):
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
+        unfinished = work.result()
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
     origin, warnings = origins.read(cluster.store), versions.warnings(cluster)
-    return Status(cluster, rows, checks, certificates, origin, warnings, listed_services)
+    return Status(
+        cluster,
+        rows,
+        checks,
+        certificates,
+        origin,
+        warnings,
+        listed_services,
+        unfinished,
+        LastBackup.read(cluster.store),
+    )
 
 
 def _list_services(view: ClusterView) -> tuple[list[published.Service] | None, list[CheckStatus]]:

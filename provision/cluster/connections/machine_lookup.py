@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.errors import UsageError, did_you_mean
 from provision.machines.driver import Endpoint, Machine, MachineState
@@ -47,26 +45,6 @@ def by_cluster(machines: Sequence[ClusterMachine]) -> list[list[ClusterMachine]]
     for machine in machines:
         groups.setdefault(machine.cluster.name, {})[machine.name] = machine
     return [list(group.values()) for group in groups.values()]
-
-
-@contextmanager
-def open_for_change(
-    machines: Sequence[ClusterMachine], *, machines_only: bool = False
-) -> Iterator[Cluster]:
-    """Lock the cluster of the machines, and read its state again. See ``open_owned``.
-
-    Raises:
-        UsageError: another process has locked the cluster, or has removed one of the machines.
-    """
-    store = machines[0].cluster.store
-    with ownership.open_owned(store.root, store.name, machines_only=machines_only) as cluster:
-        for machine in machines:
-            if machine.name not in cluster.endpoints:
-                raise UsageError(
-                    f"another process has just removed machine '{machine.name}'",
-                    hint="run `provision machine ls` to list the remaining machines",
-                )
-        yield cluster
 
 
 def host_vars(store: ClusterStore, machine: str) -> Path:

@@ -15,17 +15,19 @@ from typing import Any
 
 from provision import whole_file
 from provision.access.view import NoAnswer, Node
+from provision.agent import data
 from provision.agent.engine_api import segment
 from provision.cluster.data import saved_volumes
 from provision.cluster.data.saved_volumes import SavedVolumes, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import pins
-from provision.cluster.swarm.state import stream
+from provision.cluster.swarm.state import data_root, stream
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 from provision.waiting import attempts
 
 IMAGES = "images.tar"
+MARKS = "homes.tar"
 
 STOP_TIMEOUT = 120.0
 """Seconds to wait until no container uses the volumes anymore."""
@@ -36,7 +38,7 @@ _TASK_LABEL = "com.docker.swarm.task.id"
 _RESERVE = 64 << 20
 """Bytes that have to remain free on a disk."""
 
-_TAR = "tar --numeric-owner --acls --xattrs '--xattrs-include=*'"
+_TAR = shlex.join(data.TAR)
 # tar adds headers and padding to each file. du fails if a file vanishes, but prints the total.
 _SIZE_SCRIPT = """
 set -- $(du -sB1 "$1" 2>/dev/null | cut -f1) $(du -s --inodes "$1" 2>/dev/null | cut -f1)
@@ -148,6 +150,12 @@ def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) ->
             command = f"{_TAR} --format=posix --sparse -C {folder} -cf - ."
             archives[file.name] = _download(operation, node, command, file)
             _compare(operation, node, file, row["Mountpoint"])
+    folder = f"{data_root(operation, node)}/volumes"
+    if marks := _shell(
+        operation, node, f'cd "$1"; ls -d */{data.MARK}* 2>/dev/null || true', folder
+    ):
+        command = shlex.join(["tar", "-C", folder, "-cf", "-", "--", *marks.split()])
+        archives[MARKS] = _download(operation, node, command, saved.folder / MARKS)
     if cargo.images:
         command = shlex.join(["docker", "save", "--", *cargo.images])
         archives[IMAGES] = _download(operation, node, command, saved.folder / IMAGES)
@@ -258,6 +266,10 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
             folder = str(engine.get(f"/volumes/{segment(name)}")["Mountpoint"])
             _unpack(operation, node, name, saved.folder / archive_name(name), folder)
             operation.progress(f"{node.name}: restored volume {name}")
+    if MARKS in saved.archives:
+        with (saved.folder / MARKS).open("rb") as source:
+            folder = shlex.quote(f"{data_root(operation, node)}/volumes")
+            stream(operation, node, f"tar -C {folder} -xf - && sync -f {folder}", stdin=source)
     if IMAGES in saved.archives:
         with (saved.folder / IMAGES).open("rb") as source:
             stream(operation, node, "docker load --quiet", stdin=source)

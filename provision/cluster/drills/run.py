@@ -5,17 +5,20 @@ from __future__ import annotations
 import signal
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from types import FrameType
 
 from provision.access.agent_nodes import UnreachableNodes
+from provision.access.homes import Homes
 from provision.access.view import NoAnswer, Node
-from provision.cluster import ownership
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.node_variables import setting
 from provision.errors import MachineError, UsageError
 from provision.transport.pool import SessionPool
@@ -64,19 +67,27 @@ def run_drills(
     """
     observer = observer or Observer()
     reports: list[Report] = []
-    with ownership.open_owned(workspace, name) as cluster, _signals_as_interrupt():
-        cluster.require_machines()
+
+    def plan(visit: Visit) -> list[Step]:
+        cluster = visit.cluster
         if all(drill.needs_consul for drill in drills):
             cluster.require_consul()
-        drills = [drill for drill in drills if cluster.has_consul or not drill.needs_consul]
+        possible = [drill for drill in drills if cluster.has_consul or not drill.needs_consul]
         require_allowed(cluster)
-        target = _target(cluster, drills, node)
-        for drill in drills:
+        target = _target(cluster, possible, node)
+        return [
+            Step(f"drill {drill.name}: {drill.summary}", partial(run, cluster, drill, target))
+            for drill in possible
+        ]
+
+    def run(cluster: Cluster, drill: Drill, target: Node | None) -> None:
+        if all(report.passed for report in reports):
             observer.on_begin(drill)
             reports.append(_run(cluster, drill, target, observer.on_moment))
             observer.on_end(reports[-1])
-            if not reports[-1].passed:
-                break
+
+    with _signals_as_interrupt():
+        change(workspace, name, plan, prepare=Cluster.require_machines, settles=True)
     return reports
 
 
@@ -86,6 +97,10 @@ def _run(
     with SessionPool() as sessions:
         view = cluster.view(sessions, unreachable=UnreachableNodes(retry=RETRY_INTERVAL))
         run = DrillRun(cluster, view, sessions, on_moment, target)
+        with suppress(NoAnswer):  # The drill explains an unhealthy cluster.
+            for home in () if drill.needs_consul else Homes.read(view).in_use():
+                if target is None or home.node == target.name:
+                    run.note(f"service {home.service} waits for its data while {home.node} is out")
         try:
             with run.cleanup:
                 try:

@@ -5,18 +5,22 @@ from __future__ import annotations
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, cast
 
+from provision.access.homes import constraints
+from provision.access.swarm import node_name
 from provision.agent.docker.images import find_image, find_same, load
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.source import ImageSource, source_on_managers
+from provision.cluster.survey.answers import meets
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 from provision.threads import ThreadPool
 
@@ -119,10 +123,25 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
     """
     manager = manager_of(cluster)[1]
     with engine_errors():
-        services = manager.get("/services")
+        services, entries = manager.get("/services"), manager.get("/nodes")
+    wanted: defaultdict[str, set[str]] = defaultdict(set)
+    for spec in (service["Spec"] for service in services):
+        # Labels and roles may change at any time, unlike names.
+        rules = [
+            r
+            for r in constraints(spec)
+            if r.partition("==")[0].strip() in ("node.hostname", "node.id")
+        ]
+        others = {
+            node_name(cluster.nodes, row)
+            for row in entries
+            if not all(meets(row, rule) for rule in rules)
+        }
+        if image := (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image"):
+            wanted[image] |= cluster.endpoints.keys() - others
     copied_images = []
-    for image in sorted(set(filter(None, map(_movable_image, services)))):
-        nodes = nodes_without(cluster, image)
+    for image in sorted(wanted):
+        nodes = [node for node in nodes_without(cluster, image) if node in wanted[image]]
         source = source_on_managers(cluster, image) if nodes else None
         if source is None or source.is_in_registry():
             continue
@@ -136,16 +155,6 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
         if any(result.outcome == "loaded" for result in results):
             copied_images.append(image)
     return copied_images
-
-
-def _movable_image(service: Mapping[str, Any]) -> str | None:
-    """Return a service's image, or None if its tasks always run on the same node."""
-    task = service["Spec"]["TaskTemplate"]
-    constraints = (task.get("Placement") or {}).get("Constraints") or ()
-    if any(rule.partition("==")[0].strip() in ("node.hostname", "node.id") for rule in constraints):
-        return None
-    image: str | None = (task.get("ContainerSpec") or {}).get("Image")
-    return image
 
 
 def _find_engine(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -12,16 +13,18 @@ import yaml
 from provision import hostport
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
-from provision.cluster import ownership
 from provision.cluster.act.playbooks import run_playbooks
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource, archive_source
+from provision.cluster.operation import Operation
 from provision.errors import UsageError
 from provision.located import plain_yaml
 from provision.machines.store import ClusterStore
@@ -122,8 +125,13 @@ def run(
         UsageError: the node does not exist.
         MachineError: the image could not be copied, or the playbook failed.
     """
-    with ownership.open_owned(workspace, name) as cluster:
-        registry = _declare(cluster, node, host, port, image)
+
+    def plan(visit: Visit) -> list[Step]:
+        registry = _declare(visit.cluster, node, host, port, image)
+        description = f"run the registry {registry.address} on {registry.node}"
+        return [Step(description, partial(install, visit.cluster, registry))]
+
+    def install(cluster: Cluster, registry: Registry) -> Registry:
         _issue_certificates(cluster, registry)
         cluster.store.write_file(
             _variables_file(cluster.store),
@@ -147,7 +155,19 @@ def run(
                 subscribers=subscribers,
                 hint="run `provision docker service logs registry` to see the registry's output",
             )
-    return registry
+        return registry
+
+    running: Registry = change(workspace, name, plan, settles=True, progress=progress)
+    return running
+
+
+def trust_everywhere(operation: Operation) -> None:
+    """Give the registry's certificates to the nodes that have joined since it was started."""
+    if _variables_file(operation.cluster.store).exists():
+        view = operation.view
+        key = f"/etc/docker/certs.d/{registry_of(operation.cluster).address}/client.key"
+        if names := [node.name for node in view.nodes if view.run(node, "test", "-e", key).rc == 1]:
+            operation.play("registry", {"registry_trust_only": True}, names)
 
 
 def publish(

@@ -7,14 +7,17 @@ import itertools
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from provision.cluster import ownership
 from provision.cluster.act.creation import create_missing, prepare
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import docker_tls
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.model.request import absolute_image, is_same_image
@@ -80,19 +83,30 @@ def create(
             f"{machine.name!r} is not a valid name for a machine",
             hint="use up to 63 lower-case letters, digits and hyphens, as in a host name",
         )
-    store = ClusterStore(workspace, cluster_name)
-    with store.lock(), linked(store):
-        cluster = _cluster_with(store, machine, progress)
-        specs = [cluster.declaration.node(machine.name).spec()]
+
+    def plan(visit: Visit) -> list[Step]:
+        visit.cleanup.enter_context(linked(visit.store))
+        cluster = _cluster_with(visit.store, machine, progress)
         ownership.require_adoptable(cluster)
+        verb = "adopt" if cluster.declaration.node(machine.name).is_server else "create"
+        return [
+            Step(f"{verb} {machine.name}", partial(bring_up, cluster)),
+            Step(f"install Docker on {machine.name}", partial(install, cluster)),
+        ]
+
+    def bring_up(cluster: Cluster) -> None:
+        specs = [cluster.declaration.node(machine.name).spec()]
         prepare(cluster, specs, progress)
-        if cluster.endpoints and versions.CONSUL not in versions.read(store):
+        if cluster.endpoints and versions.CONSUL not in versions.read(cluster.store):
             with SessionPool() as sessions:
                 versions.renew(cluster, sessions)
         specs = with_baked_images(
             cluster, specs, machine.engine, progress=progress, subscribers=subscribers
         )
         create_missing(cluster, specs, progress)
+
+    def install(cluster: Cluster) -> ClusterMachine:
+        store = cluster.store
         with SessionPool() as sessions:
             ownership.require_owner(cluster, sessions)
         docker_tls.ensure(cluster)
@@ -106,7 +120,10 @@ def create(
             configure(operation, "docker", [machine.name], variables=variables)
             for line in versions.finish(cluster, operation.sessions, only=[machine.name]):
                 progress("", f"warning: {line}")
-    return cluster_machine
+        return cluster_machine
+
+    created: ClusterMachine = change(workspace, cluster_name, plan, scope="state")
+    return created
 
 
 def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:

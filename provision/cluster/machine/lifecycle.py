@@ -2,30 +2,56 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
 
 from provision.access.agent_nodes import PasswordRefused
 from provision.cluster import ownership, servers
 from provision.cluster.act.creation import on_each_machine, raise_failures
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster, open_for_change
+from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster
 from provision.cluster.credentials import docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.data import saved_volumes
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.nodes.removal import forget
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.effects import of_removal
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.survey.model import Survey
+from provision.cluster.swarm import outage
 from provision.cluster.swarm.restart import configure, operation_on
 from provision.cluster.swarm.upgrade import upgrade_machines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
 from provision.transport.pool import SessionPool
+
+
+def _change(
+    machines: Sequence[ClusterMachine],
+    plan: Callable[[Visit, list[str]], list[Step]],
+    **rules: Any,
+) -> None:
+    """Take machines of one or several clusters through the gate."""
+    names = {group[0].cluster.name: [m.name for m in group] for group in by_cluster(machines)}
+
+    def plan_cluster(visit: Visit) -> list[Step]:
+        for name in names[visit.store.name]:
+            if name not in visit.cluster.endpoints:
+                raise UsageError(
+                    f"another process has just removed machine '{name}'",
+                    hint="run `provision machine ls` to list the remaining machines",
+                )
+        return plan(visit, names[visit.store.name])
+
+    if machines:
+        change(machines[0].cluster.store.root, list(names), plan_cluster, **rules)
 
 
 def start(
@@ -42,11 +68,20 @@ def start(
     Raises:
         MachineError: some machines did not start. The others are running.
     """
-    for group in by_cluster(machines):
-        if stop_first:
-            stop(group, progress=progress)
-        with open_for_change(group) as cluster:
-            start_locked([machine.name for machine in group], cluster, progress, subscribers)
+
+    def plan(visit: Visit, names: list[str]) -> list[Step]:
+        power_on = partial(start_locked, names, visit.cluster, progress, subscribers)
+        return [
+            *(_stopping(visit, names, kill=False) if stop_first else ()),
+            Step(f"start {', '.join(names)}", power_on),
+            Step("unpin the services that run with their data again", partial(unpin, visit)),
+        ]
+
+    def unpin(visit: Visit) -> None:
+        with operation_on(visit.cluster, progress, subscribers) as operation:
+            outage.end(operation, SETTLE_TIMEOUT)
+
+    _change(machines, plan, progress=progress)
 
 
 def start_locked(
@@ -85,15 +120,27 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
     Raises:
         MachineError: some machines did not stop. The others are stopped.
     """
-    for group in by_cluster(machines):
-        with open_for_change(group, machines_only=True) as cluster:
+    _change(machines, partial(_stopping, kill=kill), scope="machines", progress=progress)
 
-            def power_off(name: str, cluster: Cluster = cluster) -> None:
-                cluster.driver.stop(cluster.spec, name, kill=kill)
-                progress(name, "killed" if kill else "stopped")
 
-            failures = on_each_machine([machine.name for machine in group], power_off)
-        raise_failures(failures, "could not be stopped")
+def protection(visit: Visit, names: Sequence[str]) -> Step:
+    """Return the step that precedes every stop of machines."""
+    pin = partial(outage.begin, visit.operation(Operation), visit.survey, names)
+    return Step("pin services without a home to their data", pin)
+
+
+def _stopping(visit: Visit, names: list[str], *, kill: bool) -> list[Step]:
+    def power_off(name: str) -> None:
+        visit.cluster.driver.stop(visit.cluster.spec, name, kill=kill)
+        visit.progress(name, "killed" if kill else "stopped")
+
+    def stop_all() -> None:
+        visit.sessions.close()
+        raise_failures(on_each_machine(names, power_off), "could not be stopped")
+
+    effects = [*outage.waiting(visit.survey, names), *outage.losses(visit.survey, names)]
+    description = f"{'kill' if kill else 'stop'} {', '.join(names)}"
+    return [protection(visit, names), Step(description, stop_all, effects, terminal_only=True)]
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
@@ -116,20 +163,19 @@ def remove_all(
             not approved.
         MachineError: the driver cannot destroy a machine.
     """
-    groups = by_cluster(machines)
-    with ExitStack() as locks:
-        clusters = [
-            locks.enter_context(open_for_change(group, machines_only=True)) for group in groups
-        ]
-        plan: list[Effect] = []
-        for cluster, group in zip(clusters, groups, strict=True):
-            plan += _plan_removal(cluster, [machine.name for machine in group], force=force)
-        names = ", ".join(machine.name for group in groups for machine in group)
-        is_destroyed = any(machine.driver != "static" for machine in machines)
-        consent.ask(plan, f"Remove {names}{' and all data on them' if is_destroyed else ''}?")
-        for cluster, group in zip(clusters, groups, strict=True):
-            for machine in group:
-                _remove(cluster, machine.name, force=force, progress=progress)
+    everyone = ", ".join(machine.name for group in by_cluster(machines) for machine in group)
+    is_destroyed = any(machine.driver != "static" for machine in machines)
+    question = f"Remove {everyone}{' and all data on them' if is_destroyed else ''}?"
+
+    def plan(visit: Visit, names: list[str]) -> list[Step]:
+        def remove_each() -> None:
+            for name in names:
+                _remove(visit.cluster, name, force=force, progress=progress)
+
+        effects = _plan_removal(visit.cluster, names, force=force)
+        return [Step(f"remove {', '.join(names)}", remove_each, effects, question=question)]
+
+    _change(machines, plan, scope="machines", destroys=True, consent=consent)
 
 
 def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> list[Effect]:
@@ -185,6 +231,7 @@ def regenerate(
     client: bool = False,
     progress: Progress,
     subscribers: Sequence[Subscriber] = (),
+    consent: Consent | None = None,
 ) -> None:
     """Issue new server certificates, and restart the affected Docker Engines one after another.
 
@@ -195,16 +242,22 @@ def regenerate(
     Raises:
         MachineError: a certificate could not be installed.
     """
-    for group in by_cluster(machines):
-        with open_for_change(group) as cluster:
-            names = [machine.name for machine in group]
-            issued = docker_tls.ensure(cluster, renew=names, renew_client=client)
-            for name in issued.servers:
-                progress(name, "new certificate")
-            if issued.client:
-                progress("", f"cluster {cluster.name}: new client certificate")
-            with operation_on(cluster, progress, subscribers) as operation:
-                configure(operation, "tls", issued.servers)
+
+    def issue(visit: Visit, names: list[str]) -> None:
+        issued = docker_tls.ensure(visit.cluster, renew=names, renew_client=client)
+        for name in issued.servers:
+            progress(name, "new certificate")
+        if issued.client:
+            progress("", f"cluster {visit.cluster.name}: new client certificate")
+        configure(visit.operation(Operation), "tls", issued.servers)
+
+    def plan(visit: Visit, names: list[str]) -> list[Step]:
+        affected = visit.cluster.endpoints if client else names
+        text = f"certificates and restart Docker on {', '.join(affected)}"
+        return [Step(f"replace {text}", partial(issue, visit, names), question=f"Replace {text}?")]
+
+    consent = consent or Consent(yes=True)
+    _change(machines, plan, consent=consent, progress=progress, subscribers=subscribers)
 
 
 def upgrade(
@@ -214,12 +267,12 @@ def upgrade(
     subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
-    for group in by_cluster(machines):
-        with (
-            open_for_change(group) as cluster,
-            operation_on(cluster, progress, subscribers) as operation,
-        ):
-            upgrade_machines(operation, [machine.name for machine in group])
+
+    def plan(visit: Visit, names: list[str]) -> list[Step]:
+        run = partial(upgrade_machines, visit.operation(Operation), names)
+        return [Step(f"upgrade and restart Docker on {', '.join(names)}, if it is outdated", run)]
+
+    _change(machines, plan, progress=progress, subscribers=subscribers)
 
 
 def provision(
@@ -229,8 +282,12 @@ def provision(
     subscribers: Sequence[Subscriber] = (),
 ) -> None:
     """Install and configure Docker as declared. Raises MachineError."""
-    for group in by_cluster(machines):
-        with open_for_change(group) as cluster:
-            docker_tls.ensure(cluster)
-            with operation_on(cluster, progress, subscribers) as operation:
-                configure(operation, "docker", [machine.name for machine in group])
+
+    def plan(visit: Visit, names: list[str]) -> list[Step]:
+        run = partial(configure, visit.operation(Operation), "docker", names)
+        return [
+            Step("issue missing certificates", partial(docker_tls.ensure, visit.cluster)),
+            Step(f"configure Docker on {', '.join(names)}, and restart it if needed", run),
+        ]
+
+    _change(machines, plan, progress=progress, subscribers=subscribers)

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from provision.access.view import Node
 from provision.cluster import ownership, servers
 from provision.cluster.act import port_restriction
+from provision.cluster.act.steps import Step, carry_out
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data import saved_volumes
+from provision.cluster.data import moving, saved_volumes
 from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
@@ -84,29 +86,50 @@ def remove(
             another node, or the removal is not approved. Nothing was changed.
         MachineError: a step failed. Run the same command again to continue.
     """
-    refuse_succession(operation.cluster.store, operation.cluster.declaration, [node.name])
-    remove_from_clusters(
-        operation,
-        node,
-        force=force,
-        force_cost=force or force_cost,
-        wait=wait,
-        approve=lambda: _ask(operation, node, consent or Consent(yes=True), force=force),
-    )
-    _destroy(operation, node)
+    steps = removal_steps(operation, node, force=force, force_cost=force_cost, wait=wait)
+    carry_out(steps, consent or Consent(yes=True))
 
 
-def _ask(operation: Operation, node: Node, consent: Consent, *, force: bool) -> None:
+def removal_steps(
+    operation: Operation,
+    node: Node,
+    *,
+    force: bool,
+    force_cost: bool = False,
+    wait: float,
+    move_data: bool = False,
+) -> list[Step]:
+    """Return the steps of ``remove``. With ``move_data``, services take their data along."""
     cluster, names = operation.cluster, [node.name]
+    refuse_succession(cluster.store, cluster.declaration, names)
+    _, leave = _departure(operation, node, force=force, force_cost=force or force_cost, wait=wait)
     survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names)
     effects.refuse_stranded(survey, names)
-    consent.ask(
-        effects.of_removal(survey, names, kept=servers.names(cluster), force=force)
-        + saved_volumes.of_removal(cluster.store, names),
-        f"Remove {node.name} from the cluster? The server keeps its software and its volumes."
-        if node.name in servers.names(cluster)
-        else f"Remove {node.name}, and destroy its machine?",
-    )
+    moves = moving.evacuation(operation, node, wait) if move_data else []
+    moved = {(effect.kind, effect.name) for step in moves for effect in step.effects}
+    # What a move has left behind is an outdated copy, unless something else uses it.
+    moved -= {
+        (kind, volume.name)
+        for volume in effects.volumes_on(survey, node.name)
+        if volume.containers or any(("service", name) not in moved for name in volume.services)
+        for kind in ("volume", "folder")
+    }
+    losses = effects.of_removal(survey, names, kept=servers.names(cluster), force=force)
+    is_server = node.name in servers.names(cluster)
+    return [
+        *moves,
+        Step(f"drain {node.name}, and take it out of the cluster", leave),
+        Step(
+            f"release the server {node.name}" if is_server else f"destroy {node.name}",
+            partial(_destroy, operation, node),
+            [effect for effect in losses if (effect.kind, effect.name) not in moved]
+            + saved_volumes.of_removal(cluster.store, names),
+            question=f"Remove {node.name} from the cluster? The server keeps its software and its "
+            "volumes."
+            if is_server
+            else f"Remove {node.name}, and destroy its machine?",
+        ),
+    ]
 
 
 def _destroy(operation: Operation, node: Node) -> None:
@@ -142,17 +165,29 @@ def remove_from_clusters(
     The machine stays. ``approve`` is called after the checks, before anything changes. The other
     parameters and the errors are the same as for ``remove``.
     """
+    state, leave = _departure(operation, node, force=force, force_cost=force_cost, wait=wait)
+    approve()
+    leave()
+    return state
+
+
+def _departure(
+    operation: Operation, node: Node, *, force: bool, force_cost: bool, wait: float
+) -> tuple[ClusterState, Callable[[], None]]:
+    """Check that a node can leave, and return the function that lets it."""
     is_reachable = _is_reachable(operation, node, force=force)
     state = cluster_state(operation)
     for cost in state.require(node, f"remove {node.name}", force=force_cost):
         operation.progress(cost)
-    approve()
-    if state.members is not None:
-        swarm_departure.leave(operation, node, is_reachable=is_reachable, wait=wait)
-    if state.consul is not None:
-        consul_departure.leave(operation, node, is_reachable=is_reachable)
-        operation.progress(f"{node.name}: left Consul")
-    return state
+
+    def leave() -> None:
+        if state.members is not None:
+            swarm_departure.leave(operation, node, is_reachable=is_reachable, wait=wait)
+        if state.consul is not None:
+            consul_departure.leave(operation, node, is_reachable=is_reachable)
+            operation.progress(f"{node.name}: left Consul")
+
+    return state, leave
 
 
 def forget(cluster: Cluster, machine: str) -> None:

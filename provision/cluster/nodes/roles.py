@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import Node
+from provision.cluster.act.steps import Step
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.credentials import consul_tls
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion
@@ -48,6 +50,11 @@ def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
             declares the node as a manager.
         MachineError: a step failed. Run the same command again to continue.
     """
+    demotion(operation, node, force=force).run()
+
+
+def demotion(operation: Operation, node: Node, *, force: bool) -> Step:
+    """Check that a node can be demoted, and return the step that does it."""
     refuse_demotion(operation.cluster.store, operation.cluster.declaration.node(node.name))
     state = cluster_state(operation)
     for cost in state.require(node, f"demote {node.name}", force=force):
@@ -57,6 +64,10 @@ def demote(operation: Operation, node: Node, *, force: bool = False) -> None:
             f"{node.name} does not answer: {findings[0].reason}",
             hint=f"run `provision node remove --force {node.name}` to remove it anyway",
         )
+    return Step(f"demote {node.name} to a worker", partial(_demote, operation, node, state))
+
+
+def _demote(operation: Operation, node: Node, state: ClusterState) -> None:
     if state.members is not None:
         manager = answering_manager(operation.view, exclude=node)
         for entry in members(operation.view, manager):

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from provision.agent.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
 from provision.cluster.cluster import Cluster
@@ -40,7 +41,14 @@ from provision.cluster.survey import (
 )
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
-from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, with_disks
+from provision.cluster.survey.look import (
+    PARTS,
+    SECTIONS,
+    look,
+    split_by_state,
+    surviving_disks,
+    with_disks,
+)
 from provision.cluster.survey.model import Survey
 from provision.errors import ProvisionError
 from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
@@ -244,6 +252,9 @@ def propose(
         effects.refuse_stranded(survey, leaving)
         losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
         result = replace(result, effects=losses)
+    if present:
+        returning = _of_lost_machines(present, machines, survey, result.nodes("create"))
+        result = replace(result, effects=[*result.effects, *returning])
     changes = [_with_contents(change, survey) for change in result.changes]
     changes += resizes
     changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
@@ -267,6 +278,36 @@ def propose(
     ]
     specs = [_with_addresses(spec, preview) for spec in specs]
     return Proposal(result, survey, cluster, present, choice, specs, failures)
+
+
+def _of_lost_machines(
+    cluster: Cluster, machines: Sequence[Machine], survey: Survey, created: Sequence[str]
+) -> Iterator[Effect]:
+    """Yield what the machines that are created again have kept and lost."""
+    surviving = set(surviving_disks(cluster, machines))
+    for name in (name for name in created if name in cluster.endpoints):
+        if name in surviving:
+            is_container = (
+                cluster.declaration.node(name).driver or cluster.driver.name
+            ) == "docker"
+            details = "its other files, including Consul's data, were lost with its container"
+            yield Effect("keep", "all", "volumes and images", name, details if is_container else "")
+            if not is_container:
+                continue
+        for service in survey.services:
+            data = [
+                *(() if name in surviving else service.volumes),
+                *filter(may_hold_data, service.binds),
+            ]
+            if data and name in service.ran_on:
+                details = f"the new machine lacks its data in {', '.join(data)}"
+                yield Effect(
+                    "stop" if service.has_home else "restart",
+                    "service",
+                    service.name,
+                    name,
+                    details,
+                )
 
 
 def _with_addresses(spec: MachineSpec, preview: Cluster) -> MachineSpec:

@@ -8,17 +8,19 @@ import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
-from provision.cluster import ownership
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ports
 from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.credentials import docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.comeback import interrupted
@@ -68,14 +70,20 @@ def grant(
     Raises:
         UsageError: the cluster is incomplete or imported, or the name or a key is not valid.
     """
-    with ownership.open_owned(workspace, name) as cluster:
-        cluster.require_machines()
+
+    def run(cluster: Cluster) -> AccessChange:
         new_grant = Grants(cluster.store).add(person, ssh_keys)
         docker_tls.ensure(cluster)
         with closing(_NodeAccess(cluster, progress, subscribers)) as access:
             access.update_nodes()
             findings = nodes_refusing(cluster, new_grant) or access.unfinished_restarts()
         return AccessChange(cluster, new_grant, findings)
+
+    def plan(visit: Visit) -> list[Step]:
+        return [Step(f"give {person} access to all nodes", partial(run, visit.cluster))]
+
+    result: AccessChange = change(workspace, name, plan, prepare=Cluster.require_machines)
+    return result
 
 
 def revoke(
@@ -101,9 +109,9 @@ def revoke(
         UsageError: the person has no access, or the cluster is imported.
         MachineError: Consul's secrets could not be replaced. Run the same command again.
     """
-    with ownership.open_owned(workspace, name) as cluster:
+
+    def run(cluster: Cluster, revoked_grant: Grant) -> AccessChange:
         grants = Grants(cluster.store)
-        revoked_grant = grants.find(person)
         grants.mark_revoked(revoked_grant)
         grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
         docker_tls.ensure(cluster)
@@ -116,6 +124,14 @@ def revoke(
         if not findings:
             grants.forget(revoked_grant)
         return AccessChange(cluster, revoked_grant, findings)
+
+    def plan(visit: Visit) -> list[Step]:
+        secrets = "the join tokens and Consul's secrets" if rotate else "the join tokens"
+        text = f"revoke the access of {person}, restart Docker on each node, and replace {secrets}"
+        return [Step(text, partial(run, visit.cluster, Grants(visit.store).find(person)))]
+
+    result: AccessChange = change(workspace, name, plan)
+    return result
 
 
 class _NodeAccess:

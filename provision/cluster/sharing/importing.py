@@ -10,12 +10,15 @@ import dataclasses
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.model.declaration import DeclaredNode, with_each_node
 from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import origin as origins
@@ -83,12 +86,15 @@ def import_cluster(
         )
     if ssh_key is not None and not ssh_key.is_file():
         raise UsageError(f"the private key {ssh_key} does not exist")
-    store = ClusterStore(workspace, name)
-    with store.lock(imported=True), linked(store):
-        _refuse_overwrite(store, bundle, take_over=take_over)
-        if take_over:
-            return _take_over(store, bundle, ssh_key)
-        return _import_as_guest(store, bundle, ssh_key)
+
+    def plan(visit: Visit) -> list[Step]:
+        visit.cleanup.enter_context(linked(visit.store))
+        _refuse_overwrite(visit.store, bundle, take_over=take_over)
+        verb, run = ("take over", _take_over) if take_over else ("import", _import_as_guest)
+        return [Step(f"{verb} cluster {name}", partial(run, visit.store, bundle, ssh_key))]
+
+    imported: Imported = change(workspace, name, plan, scope="files")
+    return imported
 
 
 def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imported:

@@ -6,7 +6,7 @@ The nodes and their roles are read from the machines. The secrets that no node h
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -15,8 +15,10 @@ from typing import Any
 from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer
 from provision.cluster import ownership
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
+from provision.cluster.gate.passage import Visit, change
 from provision.cluster.model.declaration import (
     FIRST_NAMED_INDEX,
     Declaration,
@@ -24,7 +26,7 @@ from provision.cluster.model.declaration import (
     NodeDefaults,
 )
 from provision.cluster.model.request import default_managers
-from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
+from provision.cluster.operation import ConsulOperation, SwarmOperation
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import consul_secrets
@@ -74,13 +76,17 @@ def reclaim(
         UsageError: no node was found, one is missing, or one belongs to another cluster.
         MachineError: a node does not answer, or a step failed.
     """
-    store = ClusterStore(workspace, name)
     project = project or ProjectFile()
-    with store.lock(), linked(store), SessionPool() as sessions, convert_no_answer():
-        has_state = store.state_file.exists()
-        cluster, identity = _find(store, servers, driver_options or {}, project)
+
+    def plan(visit: Visit) -> list[Step]:
+        visit.cleanup.enter_context(linked(visit.store))
+        cluster, identity = _find(visit.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        _ask(cluster, consent)
+        return [_step(cluster, partial(run, cluster, identity, visit.sessions))]
+
+    def run(cluster: Cluster, identity: str, sessions: SessionPool) -> Cluster:
+        store = cluster.store
+        has_state = store.state_file.exists()
         if identity:  # The driver accepts only containers with this ID.
             store.write_file(store.identity_file, f"{identity}\n")
         try:
@@ -121,6 +127,11 @@ def reclaim(
         _regain_docker(SwarmOperation(cluster, sessions, report, subscribers), survey)
         store.reclaiming.unlink()
         return cluster
+
+    reclaimed: Cluster = change(
+        workspace, name, plan, scope="state", destroys=True, consent=consent
+    )
+    return reclaimed
 
 
 def _find(
@@ -188,18 +199,18 @@ def _declared_image(image: str | None) -> str | None:
     return next((name for name in RELEASES if name in image and name != DEFAULT_RELEASE), None)
 
 
-def _ask(cluster: Cluster, consent: Consent) -> None:
+def _step(cluster: Cluster, run: Callable[[], Cluster]) -> Step:
     names = ", ".join(cluster.declaration.names)
     effects = [
         Effect("keep", "all", "services, volumes and Consul keys", names),
         Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
         Effect("stop", "the", "access of other workspaces, exports and grants"),
     ]
-    consent.ask(
-        effects,
+    question = (
         "Settings that are not in provision.yaml return to their defaults. Manage cluster "
-        f"'{cluster.name}' from this workspace?",
+        f"'{cluster.name}' from this workspace?"
     )
+    return Step(f"reclaim {names}", run, effects, question=question)
 
 
 def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:

@@ -9,6 +9,7 @@ from dataclasses import replace
 from ipaddress import ip_address, ip_network
 from typing import Any
 
+from provision.access import homes
 from provision.access.swarm import ENDED_STATES
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
@@ -117,16 +118,20 @@ def _container(node: str, row: Mapping[str, Any]) -> Container:
 def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Service:
     names = {node["ID"]: _host_name(node) for node in nodes}
     tasks = [(names[task["node"]], task["state"]) for task in row["tasks"] if task["node"] in names]
-    constraints = tuple(map(str, row["constraints"]))
+    home = homes.constraint(row["name"])
+    constraints = tuple(str(text) for text in row["constraints"] if text != home)
     return Service(
         name=str(row["name"]),
         mode=str(row["mode"]),
         replicas=int(row["replicas"]),
         constraints=constraints,
+        has_home=home in row["constraints"],
         volumes=tuple(map(str, row["volumes"])),
         binds=tuple(map(str, row["binds"])),
         running_on=frozenset(name for name, state in tasks if state not in ENDED_STATES),
-        ran_on=frozenset(name for name, _ in tasks),
+        ran_on=frozenset(
+            [*(name for name, _ in tasks), *(_host_name(n) for n in nodes if meets(n, home))]
+        ),
         allowed_on=frozenset(
             _host_name(node) for node in nodes if all(meets(node, text) for text in constraints)
         ),

@@ -19,12 +19,16 @@ class Consent:
         show: prints a line.
         prompt: asks a question, and raises an error unless the answer is yes. None if there is no
             terminal.
+        option: the option that sets ``yes``.
+        show_effect: gets the effects in place of ``show``.
     """
 
     yes: bool = False
     delete_volumes: bool = False
     show: Callable[[str], None] = lambda line: None
-    prompt: Callable[[str], None] | None = None
+    prompt: Callable[[str], object] | None = None
+    option: str = "--yes"
+    show_effect: Callable[[Effect], object] | None = None
 
     def ask(self, effects: Sequence[Effect], question: str = "Continue?") -> None:
         """Show the effects of a command, and return if they are approved.
@@ -33,7 +37,10 @@ class Consent:
             UsageError: they need an option that was not given.
         """
         for effect in effects:
-            self.show(str(effect))
+            if self.show_effect:
+                self.show_effect(effect)
+            else:
+                self.show(str(effect))
         losses = [] if self.delete_volumes else [e for e in effects if e.loses_data]
         if self.yes and not losses:
             return
@@ -44,12 +51,13 @@ class Consent:
             raise UsageError(
                 "nothing was changed, because this would delete data that is or may be in use:"
                 + "".join(f"\n  {effect.subject}" for effect in losses),
-                hint="copy the data to another place first; once you no longer need it, add "
+                hint="copy the data to another place first, as `provision node drain --move-data "
+                "NODE` does for services; once you no longer need it, add "
                 + ("--delete-volumes" if self.yes else "--yes --delete-volumes"),
             )
         else:
             raise UsageError(
                 "nothing was changed, because this command needs confirmation and standard input "
                 "is not a terminal",
-                hint="use --yes to confirm it",
+                hint=f"use {self.option} to confirm it",
             )

@@ -117,12 +117,16 @@ def refuse_stranded(survey: Survey, nodes: Collection[str]) -> None:
         raise UsageError(
             "nothing was changed, because a service cannot run on the remaining nodes:"
             + "".join(f"\n  {' '.join(clean(line).split())}" for line in lines),
-            hint="copy the service's data to an active node and let its placement constraints "
-            "allow that node, or stop it with `provision docker service scale SERVICE=0`",
+            hint="let its placement constraints allow another active node, and run `provision "
+            "node drain --move-data NODE`; or stop it with `provision docker service scale "
+            "SERVICE=0`",
         )
 
 
 def _departure(survey: Survey, service: Service, name: str, leaving: Collection[str]) -> Effect:
+    if service.has_home:
+        details = "it waits for its data; `provision node drain --move-data` moves both"
+        return Effect("stop", "service", service.name, name, details)
     if not _can_move(survey, service, leaving):
         return Effect("stop", "service", service.name, name)
     data = [volume.name for volume in volumes_on(survey, name) if service.name in volume.services]

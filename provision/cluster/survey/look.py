@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from provision.access.agent_nodes import AgentNodes
+from provision.access.swarm import node_name
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster, target
@@ -122,7 +123,24 @@ def with_disks(
             node = read_node(name, {"host_name": name, "engine": stored.read(disk)})
             folders = [p for p in mounted_paths(survey, node) if stored.holds_data(disk, p)]
             disks[name] = with_users(survey, node, folders)
-    return replace(survey, disks=disks)
+    silent = dict(survey.silent)
+    for name in surviving_disks(cluster, machines):
+        # A node that has left the swarm is one whose approved removal was interrupted.
+        rows = survey.manager.schedule.nodes if survey.manager else None
+        if rows is None or name in [node_name(cluster.nodes, row) for row in rows]:
+            silent[name] = "its machine is gone, but `provision up` brings its disk back"
+    return replace(survey, silent=silent, disks=disks)
+
+
+def surviving_disks(cluster: Cluster, machines: Sequence[Machine]) -> Iterator[str]:
+    """Yield the nodes whose machines are gone, while their disks still exist."""
+    existing, driver = {machine.name for machine in machines}, cluster.driver
+    for name in (name for name in cluster.endpoints if name not in existing):
+        has_disk = getattr(
+            driver.of(name) if isinstance(driver, CompositeDriver) else driver, "has_disk", None
+        )
+        if has_disk is not None and has_disk(cluster.spec, name):
+            yield name
 
 
 @contextmanager

@@ -70,6 +70,7 @@ class Service:
         running_on: the nodes on which its tasks run or are about to.
         ran_on: the nodes of all tasks that the swarm remembers.
         allowed_on: the nodes that meet its placement constraints, whatever their availability.
+        has_home: whether it waits for its data. The other fields leave that constraint out.
     """
 
     name: str
@@ -81,6 +82,7 @@ class Service:
     running_on: frozenset[str] = frozenset()
     ran_on: frozenset[str] = frozenset()
     allowed_on: frozenset[str] = frozenset()
+    has_home: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -61,7 +61,8 @@ def fates(survey: Survey, name: str, identity: str = "") -> list[Fate]:
             result.append(Fate(task, "stop", "its restart condition is 'none'", data))
         elif task.is_global:
             result.append(Fate(task, "restart", "it is a global service", data))
-        elif data:
+        elif data or task.has_home:
+            allowed = [] if task.has_home else allowed
             reason, rivals = f"stays with {', '.join(data)}", frozenset(n["ID"] for n in allowed)
             result.append(Fate(task, "restart", reason, data, bool(destination), rivals))
         elif not destination:

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.homes import constraint
+
 
 @dataclass(frozen=True, slots=True)
 class Task:
@@ -18,6 +20,7 @@ class Task:
         cpus, memory: its reservations, in billionths of a CPU and in bytes.
         restart: the restart condition: ``any``, ``on-failure`` or ``none``.
         max_per_node, max_attempts: 0 for no limit.
+        has_home: whether it waits for its data. ``constraints`` are only those of the user.
     """
 
     id: str
@@ -34,6 +37,7 @@ class Task:
     memory: int = 0
     restart: str = "any"
     max_attempts: int = 0
+    has_home: bool = False
 
     @property
     def is_global(self) -> bool:
@@ -56,6 +60,7 @@ def read_schedule(swarm: Mapping[str, Any] | None) -> Schedule:
 
 
 def _task(row: Mapping[str, Any]) -> Task:
+    home = constraint(row["service"])
     return Task(
         id=str(row["id"]),
         service=str(row["service"]),
@@ -64,7 +69,8 @@ def _task(row: Mapping[str, Any]) -> Task:
         slot=int(row["slot"]),
         mode=str(row["mode"]),
         is_running=bool(row["running"]),
-        constraints=tuple(map(str, row["constraints"])),
+        constraints=tuple(str(text) for text in row["constraints"] if text != home),
+        has_home=home in row["constraints"],
         max_per_node=int(row["max_per_node"]),
         host_ports=frozenset(map(str, row["host_ports"])),
         cpus=int(row["cpus"]),

@@ -88,6 +88,15 @@ def save(
         return describe(read_backup(temporary, vault))
 
 
+def copy_live(operation: SwarmOperation, state: IO[bytes]) -> About:
+    """Copy a manager's state for ``pack``, without a restart of its Engine."""
+    swarm_members = _members(operation)
+    manager = _choose_manager(operation, swarm_members)
+    about = _collect_metadata(operation, manager, swarm_members, running=True)
+    copy_from(operation, manager, state, paused=True)
+    return about
+
+
 def new_file(cluster: Cluster) -> Path:
     """Return the path of a new backup in the cluster's directory."""
     time_of_backup = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
@@ -232,7 +241,10 @@ def pack(state: IO[bytes], about: About, target: IO[bytes]) -> None:
             archive.addfile(entry, io.BytesIO(description))
             for member in source:
                 _require_state_path(member)
-                archive.addfile(member, source.extractfile(member) if member.isreg() else None)
+                content = source.extractfile(member) if member.isreg() else None
+                if member.issparse():  # tarfile can only read such entries.
+                    member.type = tarfile.REGTYPE
+                archive.addfile(member, content)
     except (tarfile.TarError, OSError, EOFError, zlib.error) as error:
         raise MachineError(f"the archive from the node is damaged: {error}") from error
 

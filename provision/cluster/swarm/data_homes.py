@@ -47,7 +47,7 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
     host_names = {node.name: node.host_name or node.name for node in view.nodes}
     homes = {}
     for service in own.services:
-        if service.mode != "Replicated" or not service.replicas:
+        if service.mode != "Replicated" or not service.replicas or service.has_home:
             continue
         # A folder counts only if it holds data, unlike a socket or /proc.
         folders = {v.name for node in survey.nodes.values() for v in node.volumes}

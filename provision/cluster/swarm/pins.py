@@ -1,4 +1,4 @@
-"""Keep services with local data on their nodes while these nodes leave the swarm and join again.
+"""Keep services without a home with their data while their nodes leave the swarm and join again.
 
 A node that joins again has a new ID, and the swarm would start its tasks elsewhere, on empty
 volumes. Temporary placement constraints prevent that. They restart no task, because swarmkit keeps
@@ -49,6 +49,11 @@ def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, in
         _update(operation, manager, service, counts, hosts)
 
 
+def exist(operation: Operation) -> bool:
+    """Return whether a service may be pinned."""
+    return _marker(operation).exists()
+
+
 def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
     """Remove the constraints of ``pin`` from the services whose tasks run again.
 
@@ -57,7 +62,7 @@ def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
     Raises:
         NoAnswer: no manager accepts the change.
     """
-    if not _marker(operation).exists():
+    if not exist(operation):
         return
     manager = answering_manager(operation.view)
     engine = operation.view.engine(manager, "list the swarm's services")

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from provision.access.homes import Homes
 from provision.access.swarm import active, answering_manager, member, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, fates
@@ -112,7 +114,7 @@ def drain(
     survey = look_at(operation, [node.name, manager.name])
     plan = fates(survey, node.name, identity)
     for fate in plan:
-        if fate.data and not fate.task.is_global:
+        if fate.data and not (fate.task.is_global or fate.task.has_home):
             line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
             operation.progress(f"warning: {node.name}: {clean(line)}")
     _apply_availability(operation, manager, node, identity, "drain")
@@ -128,7 +130,23 @@ def drain(
 
 
 def _is_replaced(fate: Fate) -> bool:
-    return fate.task.mode == "Replicated" and fate.verb != "stop"
+    waits_only_for_data = fate.task.has_home and fate.has_room
+    return fate.task.mode == "Replicated" and fate.verb != "stop" and not waits_only_for_data
+
+
+def of_drain(operation: Operation, node: Node) -> list[Effect]:
+    """Return the services that are down while a node is drained."""
+    return [
+        Effect(
+            "stop",
+            "service",
+            home.service,
+            node.name,
+            f"it waits for its data in {', '.join(home.data)}; --move-data moves both",
+        )
+        for home in Homes.read(operation.view).in_use()
+        if home.node == node.name
+    ]
 
 
 def _apply_availability(

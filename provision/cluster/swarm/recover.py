@@ -16,7 +16,7 @@ from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, NoAnswer, Node
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.look import look_at_machines
-from provision.cluster.swarm import backup
+from provision.cluster.swarm import backup, returning
 from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.state import (
     DIRECTORY,
@@ -154,6 +154,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
             return False
         return member.role == "manager" or member.name in lost_names or member.id in dropped_ids
 
+    returning.remember_labels(operation, leaving=[copy.node.name for copy in loss.dropped])
     for copy in loss.dropped:
         leave(operation, copy.node, loss.kept.identity.swarm)
     if names := remove_members(operation, node, is_discarded):

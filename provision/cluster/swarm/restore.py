@@ -22,7 +22,7 @@ from provision.agent.engine_api import segment
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import backup, hold, pins
+from provision.cluster.swarm import backup, hold, pins, returning
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.recover import force_new_cluster, has_leader, remove_members
@@ -59,7 +59,7 @@ class Restoration:
             f"{name}: {', '.join(volume.name for volume in node.volumes)}"
             for name, node in self.survey.nodes.items()
             if node.volumes
-        ] or ["none on these nodes, so services start with empty ones"]
+        ] or ["none on these nodes, so services start with empty ones, or wait if they have a home"]
         return [*description, *(clean(f"volumes      {line}") for line in volumes)]
 
 
@@ -122,6 +122,7 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
             host=node.name,
         )
     operation.progress(f"{node.name}: leads swarm {about.swarm}")
+    _return_labels(operation, node, about)
     # The time of the backup is rounded down.
     moment = datetime.fromisoformat(about.taken).astimezone() + timedelta(seconds=1)
     pin_to_data(operation, node, plan.survey, moment)
@@ -133,8 +134,20 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
     operation.play("swarm")
     operation.settle()
     operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
+    returning.welcome(operation)
     pins.release(operation)
     _marker_file(operation).unlink(missing_ok=True)
+
+
+def _return_labels(operation: SwarmOperation, manager: Node, about: About) -> None:
+    """Keep the labels for their nodes. The manager has the entry of the one that was backed up."""
+    if manager.name != about.host:
+        entry = next(entry for entry in members(operation.view, manager) if entry.id == about.node)
+        labels = returning.own_labels(entry.labels)
+        returning.save_labels(operation, {about.host: labels})
+        hold.change(operation, manager, entry.id, labels_to_remove=list(labels))
+    returning.label_homes(operation)
+    returning.remember_labels(operation)
 
 
 def _forget_restart(operation: SwarmOperation, manager: Node) -> None:

@@ -85,7 +85,7 @@ _START_DOCKER = (
     "systemctl start docker.socket docker.service"
 )
 
-_SAVE_SCRIPT = f'cp -a "$1/{DIRECTORY}" {_COPY_FOLDER}/'
+_SAVE_SCRIPT = f'cp -a --sparse=always "$1/{DIRECTORY}" {_COPY_FOLDER}/'
 _RESTORE_SCRIPT = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"'
 
 
@@ -107,7 +107,12 @@ def read_identity(operation: Operation, node: Node) -> Identity | None:
 
 
 def copy_from(
-    operation: Operation, node: Node, target: IO[bytes], *, running: bool = False
+    operation: Operation,
+    node: Node,
+    target: IO[bytes],
+    *,
+    running: bool = False,
+    paused: bool = False,
 ) -> None:
     """Copy a node's swarm directory to a tar.gz file.
 
@@ -117,6 +122,8 @@ def copy_from(
     Parameters:
         running: do not stop the Engine. This is only safe without a quorum, when nothing is
             written. Otherwise the copy could end with an incomplete log entry.
+        paused: only pause the Engine's process, so that its containers keep running. The copy is
+            then like the files after a crash, which Raft is made for.
 
     Raises:
         MachineError: the copy failed. The Engine has been started again.
@@ -124,11 +131,21 @@ def copy_from(
     root = data_root(operation, node)
     operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
-        if running:
+        if paused:
+            signal = "systemctl kill --kill-who=main docker.service --signal"
+            _run_with_stopped_engine(
+                operation, node, _SAVE_SCRIPT, root, f"{signal} STOP", f"{signal} CONT"
+            )
+        elif running:
             operation.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
         else:
             _run_with_stopped_engine(operation, node, _SAVE_SCRIPT, root)
-        stream(operation, node, f"tar -C {_COPY_FOLDER} -cz {DIRECTORY}", stdout=target)
+        stream(
+            operation,
+            node,
+            f"tar -C {_COPY_FOLDER} {'--sparse' if paused else ''} -cz {DIRECTORY}",
+            stdout=target,
+        )
     finally:
         operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
@@ -153,10 +170,17 @@ def copy_to(operation: Operation, node: Node, archive: bytes) -> None:
         operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 
 
-def _run_with_stopped_engine(operation: Operation, node: Node, script: str, root: str) -> None:
+def _run_with_stopped_engine(
+    operation: Operation,
+    node: Node,
+    script: str,
+    root: str,
+    stop: str = _STOP_DOCKER,
+    start: str = _START_DOCKER,
+) -> None:
     """Run a script on a node while its Engine is stopped."""
     command = ["systemd-run", "--quiet", "--wait", "--collect", "--pipe", f"--unit={_UNIT}"]
-    command += ["sh", "-ec", f"trap '{_START_DOCKER}' EXIT; {_STOP_DOCKER}; {script}", "sh", root]
+    command += ["sh", "-ec", f"trap '{start}' EXIT; {stop}; {script}", "sh", root]
     try:
         operation.module(node, "command", {"argv": command})
     except MachineError as error:

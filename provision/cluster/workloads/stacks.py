@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any
 
 from provision import grouping
+from provision.access.homes import Homes
 from provision.access.swarm import node_name
-from provision.access.view import ClusterView, NoAnswer
+from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -20,9 +21,10 @@ from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.operation import convert_no_answer
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.survey.preflight import lacking_features
-from provision.cluster.workloads.local_volumes import volume_warnings
+from provision.cluster.workloads.housing import Housing, needs_home
 from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.sources import in_first_folder
@@ -94,9 +96,11 @@ def deploy(
     engine = manager_of(cluster)[1]
     objects = _swarm_objects(engine)
     check_stack(stack, objects)
-    with engine_errors():
-        warnings = list(volume_warnings(engine, stack, objects.services))
-    for warning in (*warnings, *_routing_mesh_warnings(cluster, engine, stack)):
+    stack, waiting, is_housed = house(cluster, engine, stack, progress, check=options.check)
+    for warning in (
+        *_routing_mesh_warnings(cluster, engine, stack),
+        *(waiting if options.check or options.detach else ()),
+    ):
         progress(f"warning: {warning}")
     args = SPEC.validate(
         {
@@ -104,7 +108,7 @@ def deploy(
             **stack.data(),
             "networks": _with_mtu(cluster, engine, stack.networks),
             "prune": options.prune,
-            "detach": options.detach,
+            "detach": options.detach or bool(waiting),
             "wait_timeout": options.timeout,
             "resolve_image": options.resolve_image,
             "with_registry_auth": options.with_registry_auth,
@@ -115,12 +119,28 @@ def deploy(
         result = StackChange(task, engine).present()
     except ModuleFailed as failure:
         raise TaskFailed(failure.message, hint=_hint(engine, failure, stack.name)) from None
+    result["changed"] |= is_housed
     if not (options.check or options.detach):
+        if waiting:
+            lines = "; ".join(str(replace(finding, hint="")) for finding in waiting)
+            raise TaskFailed(f"stack {stack.name} is deployed, but {lines}", hint=waiting[0].hint)
         query = {"filters": {"label": [_label(stack.name)]}, "status": True}
         with SessionPool() as sessions, engine_errors():
             view = ready_view(cluster, engine, sessions)
             require_open_ports(view, engine.get("/services", query))
     return result
+
+
+def house(
+    cluster: Cluster, engine: Engine, stack: Stack, progress: Callable[[str], None], *, check: bool
+) -> tuple[Stack, list[Finding], bool]:
+    """Give services their homes. Return the stack, why services wait, and whether a home is new."""
+    if not any(map(needs_home, stack.services)):
+        return stack, [], False
+    with SessionPool() as sessions, engine_errors(), convert_no_answer():
+        homes = Homes.read(cluster.view(sessions), engine)
+        housing = Housing(ready_view(cluster, engine, sessions), homes, progress)
+        return housing.plan(stack), housing.waiting, not check and housing.apply()
 
 
 def down_nodes(cluster: Cluster, manager: Engine) -> set[str]:

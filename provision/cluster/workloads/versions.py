@@ -25,7 +25,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.source import ImageSource
-from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes
+from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes, house
 from provision.compose.image_names import MAX_TAG_LENGTH
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed, Unreachable
@@ -122,6 +122,8 @@ class Versions:
         deploy(self._cluster, stack, replace(self._options, check=True), lambda line: None)
         for image, source in sources.items():
             self._distribute(image, source)
+        if unversioned:  # Their tasks are about to restart.
+            house(self._cluster, self._manager, stack, self._progress, check=False)
         for service, image in unversioned:
             self._keep_running_build(service, image, sources[image])
         for image in built:

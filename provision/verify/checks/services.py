@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from provision.access import homes
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, Node
 from provision.verify.checks.base import Check, check
@@ -24,6 +26,8 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         tasks = _tasks(view, manager, service["ID"])
         if (spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition", "any") != "any":
             running += sum(task["Status"]["State"] == "complete" for task in tasks)
+        if homes.has_home(spec) and spec["Name"] in homes.Homes.read(view).waiting(view):
+            continue  # The check of the data says more.
         if running < desired:
             problem = f"runs {running} of {desired} replicas"
             hint = f"run `provision docker service ps {spec['Name']}`"
@@ -45,4 +49,31 @@ def _reason(tasks: list[dict[str, Any]]) -> str:
     return "its containers exit with status 0" if "complete" in states else "".join(states[:1])
 
 
-CHECKS: tuple[Check, ...] = (replicas,)
+@check("swarm.data", "every service is with its data")
+def data(view: ClusterView) -> Iterator[Finding]:
+    swarm = homes.Homes.read(view)
+    yield from swarm.waiting(view).values()
+    users = Counter(source for spec in swarm.specs.values() for source in homes.data_of(spec))
+    # Folders, and volumes that several services use, may be on several nodes on purpose.
+    volumes = {
+        source: name
+        for name, spec in swarm.specs.items()
+        if homes.replicas(spec) == 1 and not homes.has_home(spec)
+        for source in homes.data_of(spec)
+        if users[source] == 1 and not source.startswith("/")
+    }
+    copies = homes.find_copies(view, volumes)
+    for volume, name in volumes.items():
+        node = swarm.last_node(name)
+        others = [
+            n for n in copies if n != node and not copies[n].get(volume, homes.Copy()).is_empty
+        ]
+        if node and others:
+            yield Finding(
+                f"service {name}",
+                f"uses {volume} on {node}, but has other data in it on {', '.join(others)}",
+                hint=f"run `provision cluster home {name}` to compare the copies and choose one",
+            )
+
+
+CHECKS: tuple[Check, ...] = (replicas, data)

@@ -44,6 +44,7 @@ class LocalNode:
     def __init__(self, folder: Path) -> None:
         self.volume = folder / "_data"
         self.volume.mkdir()
+        (folder / "volumes").mkdir()
         self.store = ClusterStore(folder, "lab")
         self.store.directory.mkdir(parents=True)
         self.cluster = SimpleNamespace(store=self.store, nodes=[NODE], node=lambda name: NODE)
@@ -53,6 +54,8 @@ class LocalNode:
         self.progress = self.lines.append
 
     def get(self, path: str, query: object = None) -> Any:
+        if path == "/info":
+            return {"DockerRootDir": str(self.volume.parent)}
         return {"/volumes": {"Volumes": self.rows}, "/volumes/data": self.rows[0]}.get(path, [])
 
     def post(self, path: str, body: Any) -> None:

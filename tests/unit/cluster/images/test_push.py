@@ -231,6 +231,9 @@ def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(
     info = {"Swarm": {"LocalNodeState": "active", "ControlAvailable": True}}
     manager.answers["GET", "/info"] = (200, info)
     manager.answers["GET", "/services"] = (200, [{"Spec": {"TaskTemplate": task}}])
+    entry = {"Spec": {"Role": "manager"}, "Status": {}}
+    nodes = [{"ID": name, "Description": {"Hostname": name}, **entry} for name in lab.engines]
+    manager.answers["GET", "/nodes"] = (200, nodes)
     holder = lab.engines["m2"]
     holder.answers["GET", "/images/web:1/json"] = (200, {**lab.image, "RepoDigests": digests})
     holder.answers["GET", "/distribution/web:1/json"] = (200, {"Descriptor": {}})

@@ -1,0 +1,264 @@
+"""Read where the data of services lives. docs/data.md explains the design.
+
+A service's constraint asks for a label that only its home has, so Swarm itself keeps it there. A
+config records the home's name and a token, because labels vanish with a node's membership. The same
+token lies beside the data, and tells it from outdated copies and from a new machine's empty disk.
+"""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from typing import Any, Self
+
+from provision.access.swarm import answering_manager, node_name
+from provision.access.view import ClusterView, Finding, Node
+from provision.agent.engine_api import Engine
+from provision.agent.survey.stored import may_hold_data
+from provision.errors import ProvisionError
+
+RECORD = "provision.home"
+"""The label of a config whose value is a ``Home`` as JSON."""
+
+SETTING, DISPOSABLE = "provision.data", "disposable"
+"""The label with which a service or a volume does without a home, and its value."""
+
+Spec = Mapping[str, Any]
+
+
+def label(service: str) -> str:
+    """Return the label of the node that is a service's home."""
+    return f"{RECORD}.{service}"
+
+
+def constraint(service: str) -> str:
+    return f"node.labels.{label(service)}==true"
+
+
+def constraints(spec: Spec) -> list[str]:
+    return list((spec["TaskTemplate"].get("Placement") or {}).get("Constraints") or ())
+
+
+def has_home(spec: Spec) -> bool:
+    return constraint(spec["Name"]) in constraints(spec)
+
+
+def replicas(spec: Spec) -> int | None:
+    """Return the number of replicas, or None for global services and jobs."""
+    replicated = spec["Mode"].get("Replicated")
+    return None if replicated is None else int(replicated.get("Replicas", 1))
+
+
+def setting(spec: Spec, name: str) -> str:
+    """Return a label of a service or of its containers, or ""."""
+    container = spec["TaskTemplate"].get("ContainerSpec") or {}
+    return str({**(container.get("Labels") or {}), **(spec.get("Labels") or {})}.get(name, ""))
+
+
+def data_of(spec: Spec) -> dict[str, dict[str, str]]:
+    """Return the volumes and paths to which a service writes data, with the volumes' labels."""
+    data = {}
+    for mount in (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ():
+        options = mount.get("VolumeOptions") or {}
+        labels, driver = options.get("Labels") or {}, options.get("DriverConfig") or {}
+        source = re.sub(r"{{\s*\.Task\.Slot\s*}}", "1", mount.get("Source") or "")
+        source = re.sub(r"{{\s*\.Service\.Name\s*}}", spec["Name"], source)
+        if device := driver.get("Options"):
+            source = device.get("device", "") if "bind" in device.get("o", "") else ""
+        is_disposable = DISPOSABLE in (setting(spec, SETTING), labels.get(SETTING))
+        is_local = (driver.get("Name") or "local") == "local" and "{{" not in source
+        if (
+            source
+            and is_local
+            and may_hold_data(source)
+            and not (is_disposable or mount.get("ReadOnly"))
+        ):
+            data[posixpath.normpath(source)] = dict(labels)
+    return {
+        s: data[s] for s in sorted(data) if not any(s.startswith(f"{outer}/") for outer in data)
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class Copy:
+    """A volume or path on one node.
+
+    Parameters:
+        tokens: those of the homes that it belongs to.
+        size, modified: the bytes and the latest time stamp of its files, if they were measured.
+        is_partial: whether it has too many files to measure them all.
+        digest: the hash of its names and contents, if it is small.
+    """
+
+    path: str = ""
+    is_local: bool = True
+    is_empty: bool = True
+    tokens: Sequence[str] = ()
+    size: int = 0
+    modified: float = 0
+    is_partial: bool = False
+    digest: str = ""
+
+    def __str__(self) -> str:
+        size = f"{self.size >> 20:,} MiB" if self.size >> 23 else f"{self.size:,} bytes"
+        date = f"{datetime.fromtimestamp(self.modified, UTC):%Y-%m-%d %H:%M:%S} UTC"
+        return f"{'at least ' if self.is_partial else ''}{size}, last written {date}"
+
+
+Copies = Mapping[str, Mapping[str, Copy]]
+"""Maps the nodes that answer to the volumes and paths that they have."""
+
+
+def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
+    """Call a function of ``provision.agent.data`` on a node. Raises NoAnswer."""
+    return view.probe(node, "data", step, arguments, action="access the data of services")
+
+
+def find_copies(view: ClusterView, sources: Collection[str], *, measure: bool = False) -> Copies:
+    copies = {}
+
+    def ask(node: Node) -> Sequence[Finding]:
+        with suppress(ProvisionError, TypeError, AttributeError):  # no sudo, or a malformed answer
+            answer = on_node(view, node, "examine", sorted(sources), measure)
+            copies[node.name] = {s: Copy(**row) for s, row in answer.items() if s in sources}
+        return ()
+
+    view.for_each(view.nodes if sources else (), ask)
+    return {node.name: copies[node.name] for node in view.nodes if node.name in copies}
+
+
+def listing(copies: Copies) -> list[str]:
+    """Return a line for each copy that has files."""
+    return [
+        f"{s} on {node}: {c}"
+        for node, own in copies.items()
+        for s, c in own.items()
+        if not c.is_empty
+    ]
+
+
+@dataclass(frozen=True, slots=True)
+class Home:
+    """The node that has a service's data.
+
+    Parameters:
+        token: "" if the node could not be marked.
+    """
+
+    service: str
+    node: str
+    token: str
+    data: Sequence[str]
+
+    def is_on(self, node: str, copies: Copies) -> bool:
+        """Return whether a node has this very data."""
+        own = copies.get(node, {})
+        if not self.token:
+            return node == self.node and all(source in own for source in self.data)
+        return all(source in own and self.token in own[source].tokens for source in self.data)
+
+    def finding(self, reason: str, way: str = "") -> Finding:
+        """Return the finding that the service waits, with the ways out."""
+        ways = (
+            f"`provision cluster restore --service {self.service}` to restore a backup, or "
+            f"`provision cluster home {self.service} --empty` to start without the data"
+        )
+        problem = f"waits for its data in {', '.join(self.data)} on {self.node or 'a lost node'}"
+        return Finding(
+            f"service {self.service}",
+            problem,
+            reason,
+            f"run {way}, {ways}" if way else f"run {ways}",
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Homes:
+    """What a swarm knows about homes.
+
+    Parameters:
+        engine: the Engine of a manager.
+        records: the homes by service. They outlast their services, as volumes do.
+        specs: the services by name.
+        entries: the swarm's nodes, each with its name in the cluster. A lost node may share it.
+    """
+
+    engine: Engine
+    records: Mapping[str, Home]
+    specs: Mapping[str, Spec]
+    entries: Sequence[tuple[str, Spec]]
+
+    @classmethod
+    def read(cls, view: ClusterView, engine: Engine | None = None) -> Self:
+        """Ask a manager. Raises NoAnswer, or ModuleFailed with another client than the view's."""
+        engine = engine or view.engine(answering_manager(view), "read or record the homes of data")
+        specs = {row["Spec"]["Name"]: row["Spec"] for row in engine.get("/services")}
+        entries = [(node_name(view.nodes, row), row) for row in engine.get("/nodes")]
+        records: dict[str, Home] = {}
+        homes = cls(engine, records, specs, entries)
+        for name, spec in specs.items():
+            if has_home(spec):  # Somebody may have removed the config, which looks unused.
+                node = next((node for node, _ in homes.labeled(name)), "")
+                records[name] = Home(name, node, "", list(data_of(spec)))
+        for row in engine.get("/configs", {"filters": {"label": [RECORD]}}):
+            with suppress(ValueError, LookupError, TypeError):
+                fields = json.loads(row["Spec"]["Labels"][RECORD])
+                records[fields["service"]] = Home(*(fields[key] for key in Home.__slots__))
+        return homes
+
+    def in_use(self) -> list[Home]:
+        return [self.records[name] for name in sorted(self.specs) if has_home(self.specs[name])]
+
+    def labeled(self, service: str) -> list[tuple[str, Spec]]:
+        return [
+            (n, row)
+            for n, row in self.entries
+            if label(service) in (row["Spec"].get("Labels") or {})
+        ]
+
+    def last_node(self, service: str) -> str:
+        """Return the node that has a service's newest container, or ""."""
+        tasks = (
+            self.engine.get("/tasks", {"filters": {"service": [service]}})
+            if service in self.specs
+            else []
+        )
+        started = [
+            t for t in tasks if (t["Status"].get("ContainerStatus") or {}).get("ContainerID")
+        ]
+        identity = max(started, key=lambda task: task["CreatedAt"])["NodeID"] if started else ""
+        return next((name for name, row in self.entries if row["ID"] == identity), "")
+
+    def obstacle(self, home: Home, copies: Copies) -> Finding | None:
+        """Return why a service cannot run with its data, or None."""
+        row = next((row for _, row in self.labeled(home.service)), None)
+        if home.node in copies and not home.is_on(home.node, copies):
+            way = f"`provision cluster home {home.service}` to list other copies"
+            return home.finding("that node no longer has it", way)
+        if row is None and home.node not in (*copies, *dict(self.entries)):
+            return home.finding("that node is not in the swarm")
+        if row is None or row["Status"]["State"] == "down":
+            if home.node in copies:
+                return home.finding(
+                    "that node is not ready for it", "`provision bootstrap` to let it return"
+                )
+            return home.finding("that node is down", "`provision up` to start the node")
+        if row["Spec"]["Availability"] == "drain":
+            way = (
+                f"`provision node activate {home.node}` to let it run there, `provision cluster "
+                f"home {home.service} --move` to move it"
+            )
+            return home.finding("that node is drained", way)
+        return None
+
+    def waiting(self, view: ClusterView) -> dict[str, Finding]:
+        """Return the obstacle of each service that should run, but cannot."""
+        homes = [home for home in self.in_use() if replicas(self.specs[home.service])]
+        nodes = [node for node in view.nodes if any(home.node == node.name for home in homes)]
+        copies = find_copies(replace(view, nodes=nodes), {s for home in homes for s in home.data})
+        return {home.service: finding for home in homes if (finding := self.obstacle(home, copies))}

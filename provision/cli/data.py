@@ -1,0 +1,347 @@
+"""provision cluster backup, backups, restore and home: look after the data of services."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Callable
+from dataclasses import asdict
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from provision.cli.console import open_output
+from provision.cli.context import common_options, complete_nodes, settings
+from provision.cli.operation import change_cluster, consent, gated, open_operation
+from provision.cli.output import paragraph, steps, table
+from provision.cli.variables import cluster_extra_vars, extra_vars_option
+from provision.cli.vault_passwords import password_from
+from provision.cluster.act.steps import Step
+from provision.errors import MachineError, UsageError
+from provision.terminal import clean
+
+if TYPE_CHECKING:
+    from provision.cluster.data.restic import Repository
+
+_PERIODS = ("last", "daily", "weekly", "monthly")
+
+_repository_option = click.option(
+    "-r",
+    "--repository",
+    metavar="PLACE",
+    help="Folder or other restic repository. [env: RESTIC_REPOSITORY; default: that of the last "
+    "backup, or ~/.local/share/provision/backups/CLUSTER]",
+)
+_password_option = click.option(
+    "--password-file",
+    metavar="FILE",
+    help="File with the password of the backups, or a script that prints it. [default: ask, or use "
+    "$RESTIC_PASSWORD or $PROVISION_PASSPHRASE]",
+)
+_node_option = click.option(
+    "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that becomes the home."
+)
+_yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+_json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+
+
+def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
+    for period in reversed(_PERIODS):
+        text = f"Keep the last N {'' if period == 'last' else period + ' '}backups."
+        function = click.option(
+            f"--keep-{period}", period, type=click.IntRange(min=1), metavar="N", help=text
+        )(function)
+    return function
+
+
+def _open(
+    ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
+) -> Repository:
+    from provision.cluster.data.restic import Repository, location
+    from provision.machines.store import ClusterStore
+
+    place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
+    if file is not None:
+        return Repository(place, password_from(file, "backup"))
+    if any(os.environ.get(f"RESTIC_PASSWORD{suffix}") for suffix in ("", "_FILE", "_COMMAND")):
+        return Repository(place, None)
+    if password := os.environ.get("PROVISION_PASSPHRASE"):
+        return Repository(place, password)
+    if not sys.stdin.isatty():
+        raise UsageError(
+            "backups need a password, and standard input is not a terminal",
+            hint="use --password-file FILE, or set $RESTIC_PASSWORD",
+        )
+    twice = creates and not Path(place, "config").exists()
+    return Repository(
+        place,
+        click.prompt(
+            "Password of the backups", hide_input=True, confirmation_prompt=twice, err=True
+        ),
+    )
+
+
+@click.command("backup")
+@_repository_option
+@_password_option
+@_keep_options
+@common_options
+@click.pass_context
+@gated
+def backup(
+    ctx: click.Context, /, repository: str | None, password_file: str | None, **keep: int | None
+) -> None:
+    """Back up the whole cluster with its data.
+
+    The backup contains the cluster's state and secrets, Consul, the swarm, the volumes and folders
+    of services with one replica, and the images that no registry has. Nothing restarts: a service
+    is only paused while the files that changed during the copy are copied again.
+
+    With --keep options, this cluster's other backups are deleted. Keep the password in another
+    place, because nothing can be restored without it.
+    """
+    from provision.cluster.backups.taking import Taking
+    from provision.cluster.operation import SwarmOperation
+
+    place = _open(ctx, repository, password_file, creates=True)
+    rules = {period: count for period, count in keep.items() if count}
+    taken: list[Taking] = []
+
+    def plan(operation: SwarmOperation) -> list[Step]:
+        taken.append(Taking(operation, place))
+        return taken[0].steps(rules)
+
+    change_cluster(ctx, SwarmOperation, plan, complete=False, settles=True, destroys=bool(rules))
+    if missing := "".join(f"\n  {clean(line)}" for line in taken[0].missing):
+        raise MachineError(
+            f"backup {taken[0].identity} in {place} lacks:{missing}",
+            hint="run `provision status`, correct the cause, and back up again; no earlier backup "
+            "was deleted",
+        )
+    click.echo(f"saved backup {taken[0].identity} of cluster {settings(ctx).cluster} in {place}")
+
+
+@click.command("backups")
+@_repository_option
+@_password_option
+@_json_option
+@common_options
+@click.pass_context
+def backups(
+    ctx: click.Context, /, repository: str | None, password_file: str | None, as_json: bool
+) -> None:
+    """List the backups in a repository."""
+    from provision.cluster.backups.contents import entries
+
+    rows = entries(_open(ctx, repository, password_file))
+    if as_json:
+        click.echo(json.dumps(list(map(asdict, rows)), indent=2))
+    else:
+        table(
+            ("BACKUP", "TAKEN", "CLUSTER", "DATA OF"),
+            [(r.id, r.time, r.cluster, " ".join(r.services)) for r in rows],
+        )
+
+
+@click.command("restore")
+@_repository_option
+@_password_option
+@click.option("--backup", "named", metavar="ID", help="Backup to restore. [default: the latest]")
+@click.option("--service", metavar="SERVICE", help="Restore only the data of this service.")
+@click.option("--volume", metavar="NAME", help="Restore only this volume, or this folder.")
+@_node_option
+@click.option("--driver", metavar="NAME", help="Driver of the new machines. [default: as before]")
+@extra_vars_option
+@_yes_option
+@click.argument("servers", nargs=-1, metavar="[SERVER]...")
+@common_options
+@click.pass_context
+@gated
+def restore(
+    ctx: click.Context,
+    /,
+    repository: str | None,
+    password_file: str | None,
+    named: str | None,
+    service: str | None,
+    volume: str | None,
+    node: str | None,
+    driver: str | None,
+    extra_vars: tuple[str, ...],
+    yes: bool,
+    servers: tuple[str, ...],
+) -> None:
+    """Rebuild a cluster from a backup, or restore one service's data.
+
+    A rebuild creates machines like the old ones, or uses a SERVER for each old node, as `provision
+    up` does. It refuses machines that are in a swarm. If it is interrupted, run it again.
+
+    With --service or --volume, the cluster keeps running, and only the services with that data
+    restart. Their present files are renamed, not deleted.
+    """
+    from provision.cluster.backups import rebuilding, restoring
+    from provision.cluster.operation import SwarmOperation
+    from provision.cluster.servers import read_servers
+    from provision.machines.store import ClusterStore
+
+    options, is_partial = settings(ctx), service is not None or volume is not None
+    if is_partial and (servers or driver or extra_vars):
+        raise UsageError(
+            "SERVER, --driver and -e apply only to a rebuild",
+            hint="use --node to choose where the data goes",
+        )
+    if node and not is_partial:
+        raise UsageError("--node does not apply to a rebuild", hint="add --service or --volume")
+    place = _open(ctx, repository, password_file)
+    if is_partial:
+        plan = partial(
+            restoring.steps,
+            repository=place,
+            named=named,
+            service=service,
+            volume=volume,
+            node=node,
+        )
+        change_cluster(
+            ctx,
+            SwarmOperation,
+            plan,
+            complete=False,
+            settles=True,
+            destroys=True,
+            consent=consent(yes=yes),
+        )
+        click.echo(f"restored {volume or f'the data of {service}'}")
+        return
+    options.passwords.is_adopting = bool(servers)
+    with open_output(ctx) as output:
+        rebuilding.rebuild(
+            options.workspace,
+            options.cluster,
+            place,
+            named=named,
+            variables=cluster_extra_vars(extra_vars),
+            servers=read_servers(servers, ClusterStore(options.workspace, options.cluster))
+            if servers
+            else (),
+            driver=driver,
+            consent=consent(yes=yes),
+            output=output,
+        )
+    click.echo(f"rebuilt cluster {options.cluster}")
+    steps([("provision verify", "check that the cluster works")])
+
+
+@click.command("home")
+@_node_option
+@click.option("--move", is_flag=True, help="Copy the data to the new home.")
+@click.option("--empty", is_flag=True, help="Start without the data. Present files are renamed.")
+@_yes_option
+@_json_option
+@click.argument("service", required=False)
+@common_options
+@click.pass_context
+@gated
+def home(
+    ctx: click.Context,
+    /,
+    service: str | None,
+    node: str | None,
+    move: bool,
+    empty: bool,
+    yes: bool,
+    as_json: bool,
+) -> None:
+    """Show or change where services keep their data.
+
+    A service with a home runs only on the node that has its data. No form of this command deletes
+    files.
+
+    \b
+    Examples:
+      provision cluster home                    list all homes
+      provision cluster home shop_db            compare the nodes' copies
+      provision cluster home shop_db --node 2   use the copy on node 2
+      provision cluster home shop_db --move     move it with its data
+      provision cluster home shop_db --empty    start without its data
+    """
+    from provision.cluster.data.moving import rehoming
+    from provision.cluster.operation import SwarmOperation
+
+    if node is None and not (move or empty):
+        _show_homes(ctx, service, as_json=as_json)
+        return
+    if not service:
+        raise UsageError("the service is missing", hint="run `provision cluster home` to list them")
+    if as_json or (move and empty):
+        raise UsageError(
+            "these options contradict each other",
+            hint="use only one of --move and --empty, and --json only to list homes",
+        )
+    plan = partial(rehoming, service=service, named=node, with_data=move, empty=empty)
+    change_cluster(
+        ctx,
+        SwarmOperation,
+        plan,
+        complete=False,
+        settles=True,
+        destroys=True,
+        consent=consent(yes=yes),
+    )
+
+
+def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
+    from provision.access.homes import Homes, find_copies, has_home, listing
+    from provision.cluster.data.moving import places, unknown_service
+    from provision.cluster.operation import SwarmOperation
+
+    with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
+        homes = Homes.read(operation.view)
+        known, waiting = places(homes), homes.waiting(operation.view)
+        if service and service not in known:
+            raise unknown_service(service, known)
+        copies = (
+            listing(find_copies(operation.view, known[service].data, measure=True))
+            if service
+            else []
+        )
+
+    def state(name: str) -> str:
+        if name not in homes.specs:
+            return "not deployed"
+        return (
+            "waiting"
+            if name in waiting
+            else "at home"
+            if has_home(homes.specs[name])
+            else "no home"
+        )
+
+    rows = [known[name] for name in known if service in (None, name)]
+    if as_json:
+        click.echo(
+            json.dumps(
+                [
+                    {
+                        "service": h.service,
+                        "node": h.node,
+                        "state": state(h.service),
+                        "data": h.data,
+                    }
+                    for h in rows
+                ],
+                indent=2,
+            )
+        )
+        return
+    table(
+        ("SERVICE", "NODE", "STATE", "DATA"),
+        [(h.service, h.node or "-", state(h.service), " ".join(h.data)) for h in rows],
+    )
+    for line in (*copies, *(str(waiting[h.service]) for h in rows if h.service in waiting)):
+        paragraph(settings(ctx).with_cluster(clean(line)))
+    if service and copies and state(service) != "at home":
+        steps([(f"provision cluster home {service} --node NODE", "use the copy on that node")])

@@ -1,0 +1,129 @@
+"""The format of a cluster's backup, which docs/reference/formats.md describes.
+
+Each archive of data or images is a restic snapshot of its own. ``cluster.zip`` is stored last and
+names them, so a backup exists only once it is complete.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import zipfile
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import IO, Any
+
+from provision.cluster.data.restic import Repository
+from provision.errors import DataError, UsageError
+
+FORMAT = 1
+INDEX, MANIFEST, SWARM, CONSUL = "cluster.zip", "backup.json", "swarm.tar.gz", "consul.snap"
+STATE = "state/"
+"""The folder in the index with the files of the cluster's directory."""
+
+COMPLETE, PART = "provision", "provision-part"
+"""The tags of the snapshots of indexes and of parts."""
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """A file in a snapshot of its own.
+
+    Parameters:
+        kind: ``data``, ``dump`` or ``images``.
+        paths: the path in the archive for each volume and folder.
+        labels: the labels of each volume.
+        services: the volumes and folders of each service.
+    """
+
+    kind: str
+    name: str
+    node: str
+    snapshot: str = ""
+    paths: Mapping[str, str] = field(default_factory=dict)
+    labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    services: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A backup as the repository lists it."""
+
+    id: str
+    time: str
+    cluster: str
+    cluster_id: str
+    services: Sequence[str]
+
+    def __str__(self) -> str:
+        return f"backup {self.id} of cluster {self.cluster}, taken {self.time}"
+
+
+def tagged(row: Mapping[str, Any], key: str) -> list[str]:
+    """Return the values of a snapshot's tags KEY=VALUE."""
+    return [tag.partition("=")[2] for tag in row.get("tags") or () if tag.startswith(f"{key}=")]
+
+
+def entries(repository: Repository) -> list[Entry]:
+    """Return the complete backups, the oldest first."""
+    return [
+        Entry(
+            row["id"][:8],
+            datetime.fromisoformat(row["time"]).astimezone(UTC).isoformat(timespec="seconds"),
+            row["hostname"],
+            "".join(tagged(row, "cluster")),
+            tagged(row, "service"),
+        )
+        for row in repository.snapshots(COMPLETE)
+    ]
+
+
+@dataclass(frozen=True, slots=True)
+class Backup:
+    """A backup whose index has been read."""
+
+    repository: Repository
+    entry: Entry
+    index: zipfile.ZipFile
+    manifest: Mapping[str, Any]
+
+    @classmethod
+    def open(
+        cls, repository: Repository, cluster: str, named: str | None, service: str | None = None
+    ) -> Backup:
+        """Open the named backup, or the cluster's latest one that has a service's data."""
+        matches = [
+            entry
+            for entry in entries(repository)
+            if (entry.id == named[:8] if named else entry.cluster == cluster)
+            and (service is None or service in entry.services)
+        ]
+        if not matches:
+            subject = named or f"of cluster '{cluster}'"
+            raise UsageError(
+                f"{repository} has no backup {subject}"
+                + (f" with data of service {service}" if service else ""),
+                hint="run `provision cluster backups` to list them, and name one with --backup",
+            )
+        content = io.BytesIO()
+        repository.fetch(matches[-1].id, INDEX, content)
+        try:
+            index = zipfile.ZipFile(content)
+            manifest = json.loads(index.read(MANIFEST))
+        except (zipfile.BadZipFile, KeyError, ValueError) as error:
+            raise DataError(
+                f"{matches[-1]} is damaged: {error}", hint="choose another one with --backup"
+            ) from error
+        if manifest["format"] > FORMAT:
+            raise DataError(
+                f"{matches[-1]} was written by a later version: format {manifest['format']}",
+                hint="upgrade provision",
+            )
+        return cls(repository, matches[-1], index, manifest)
+
+    def parts(self, kind: str) -> list[Part]:
+        return [Part(**fields) for fields in self.manifest["parts"] if fields["kind"] == kind]
+
+    def fetch(self, part: Part, target: IO[bytes]) -> None:
+        self.repository.fetch(part.snapshot, part.name, target)

@@ -1,0 +1,103 @@
+"""Restore the data of one service, or one of its volumes, in a running cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+
+from provision.access.homes import Home, Homes
+from provision.cluster.act.steps import Step
+from provision.cluster.backups.contents import Backup, Part
+from provision.cluster.data import archives
+from provision.cluster.data.moving import Household, places, switch
+from provision.cluster.data.restic import Repository
+from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
+from provision.errors import UsageError
+from provision.terminal import clean
+
+
+def unpack(
+    operation: Operation, backup: Backup, part: Part, node: str, sources: Collection[str]
+) -> None:
+    """Unpack volumes and folders beside the present ones, which do not change."""
+    for source in sources:
+        operation.progress(clean(f"{node}: unpacking {source}"))
+        receive = partial(
+            archives.unpack,
+            operation.cluster,
+            node,
+            source,
+            part.labels[source],
+            part.paths[source],
+        )
+        archives.pipe(partial(backup.fetch, part), receive)
+
+
+def steps(
+    operation: Operation,
+    repository: Repository,
+    *,
+    named: str | None,
+    service: str | None,
+    volume: str | None,
+    node: str | None,
+) -> list[Step]:
+    """Return the steps that restore a service or a volume, from the named or the latest backup."""
+    homes = Homes.read(operation.view)
+    known = places(homes)
+    users = [home for home in known.values() if volume in home.data]
+    if service is None and len({home.node for home in users}) == 1:
+        service = users[0].service
+    backup = Backup.open(repository, operation.cluster.name, named, service)
+    parts = [
+        p
+        for p in backup.parts("data")
+        if service in (None, *p.services) and volume in (None, *p.paths)
+    ]
+    if len(parts) != 1:
+        saved = "; ".join(
+            f"{', '.join(p.paths)} of {', '.join(p.services)}" for p in backup.parts("data")
+        )
+        raise UsageError(
+            f"{backup.entry} has {'several volumes' if parts else 'no volume'} {volume}",
+            hint=f"use --service and --volume to name one of: {saved or 'none'}",
+        )
+    part = parts[0]
+    service = service or next(iter(part.services))
+    if service in homes.specs and service not in known:
+        raise UsageError(
+            f"service {service} no longer is a single replica with local data",
+            hint="deploy it as it was, and run the same command again",
+        )
+    household = Household.of(
+        operation, homes, known.get(service) or Home(service, "", "", list(part.paths))
+    )
+    sources = [s for s in household.sources if s in part.paths and volume in (None, s)]
+    target = household.destination(node)
+    others = [source for source in household.sources if source not in sources]
+    is_at_home = household.members[0].is_on(target, household.copies)
+    if not sources or (volume and others and not is_at_home):
+        raise UsageError(
+            f"nothing was changed, because service {service} needs {', '.join(others)} on {target}",
+            hint=f"use --service {service} without --volume, and a backup that has its data",
+        )
+    household.refuse_other_writers(target)
+    lacking = (
+        f"without {', '.join(others)}, which the backup lacks" if others and not is_at_home else ""
+    )
+    effects = [Effect("restart", "service", h.service, target, lacking) for h in household.members]
+    return [
+        Step(
+            f"unpack {', '.join(sources)} on {target}",
+            partial(unpack, operation, backup, part, target, sources),
+            (),
+            [str(backup.entry)],
+        ),
+        Step(
+            f"restart {household.names} with the restored files",
+            partial(household.resettle, target, partial(switch, operation, target, sources)),
+            [*effects, *household.displaced(target, sources)],
+            question=f"Return {', '.join(sources)} to the state of {backup.entry.time}?",
+        ),
+    ]

@@ -1,0 +1,154 @@
+"""Give nodes that join the swarm again their own labels, and the homes whose data they have."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from provision.access.homes import (
+    Home,
+    Homes,
+    constraints,
+    data_of,
+    find_copies,
+    has_home,
+    label,
+    replicas,
+)
+from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.view import NoAnswer
+from provision.cluster.operation import Operation
+from provision.cluster.swarm.homes import record, set_labels, update
+from provision.terminal import clean
+
+LABELS = "returning-labels.json"
+"""The file in the cluster's directory with the labels of nodes that have yet to join again."""
+
+MOVING = "moving.json"
+"""The file that exists while services are stopped for their data. It lists their new homes as soon
+as the data is complete there."""
+
+
+def own_labels(labels: Mapping[str, str]) -> dict[str, str]:
+    """Return the labels that users have set."""
+    return {key: text for key, text in labels.items() if not key.startswith("provision.")}
+
+
+def save_labels(operation: Operation, labels: Mapping[str, Mapping[str, str]]) -> None:
+    """Keep the labels of nodes for ``welcome``. Those that an interrupted run has kept win."""
+    if labels:
+        store = operation.cluster.store
+        store.write_file(
+            store.directory / LABELS, json.dumps({**labels, **(_read(operation, LABELS) or {})})
+        )
+
+
+def remember_labels(operation: Operation, leaving: Collection[str] = ()) -> None:
+    """Keep the undeclared labels of nodes that have lost their membership, or are about to."""
+    view, declaration, kept = operation.view, operation.cluster.declaration, {}
+    with suppress(NoAnswer):  # There is no swarm.
+        for entry in members(view, answering_manager(view)):
+            labels = own_labels(entry.labels)
+            if (
+                entry.name in declaration.names
+                and labels.keys() - declaration.node(entry.name).labels.keys()
+                and (entry.name in leaving or _identity(operation, entry.name) != entry.id)
+            ):
+                kept[entry.name] = labels
+    save_labels(operation, kept)
+
+
+def welcome(operation: Operation) -> None:
+    """Label the nodes after they have joined, and name the services that still wait."""
+    declaration = operation.cluster.declaration
+    for name, labels in (_read(operation, LABELS) or {}).items():
+        if labels and (identity := _identity(operation, name)):
+            homes = Homes.read(operation.view)
+            keys = labels.keys() - declaration.node(name).labels.keys()
+            safe = {key: labels[key] for key in keys if not _misleads(operation, homes, name, key)}
+            set_labels(homes.engine, identity, safe)
+    (operation.cluster.store.directory / LABELS).unlink(missing_ok=True)
+    label_homes(operation)
+    warn_of_waiting(operation)
+
+
+def _misleads(operation: Operation, homes: Homes, node: str, key: str) -> bool:
+    """Return whether a label would start a service without a home on a node that lacks its data."""
+    for name, spec in homes.specs.items():
+        if not has_home(spec) and any(f"node.labels.{key}" in text for text in constraints(spec)):
+            data = data_of(spec)
+            if missing := data.keys() - find_copies(operation.view, data).get(node, {}).keys():
+                operation.progress(
+                    clean(
+                        f"warning: {node} stays without its label {key}, because service {name} "
+                        f"would start without {', '.join(sorted(missing))}"
+                    )
+                )
+                return True
+    return False
+
+
+def label_homes(operation: Operation) -> None:
+    """Make the labels of the nodes that answer agree with the data that they have."""
+    view = operation.view
+    for fields in _read(operation, MOVING) or ():
+        record(Homes.read(view), Home(**fields))
+    homes = Homes.read(view)
+    copies = find_copies(view, {source for home in homes.records.values() for source in home.data})
+    known = {row["ID"] for _, row in homes.entries}
+    identities = {name: _identity(operation, name) for name in copies}
+    for service, home in homes.records.items():
+        holders = [name for name in copies if home.is_on(name, copies)]
+        holder = home.node if home.node in holders else ""
+        if len(holders) == 1 and home.node not in operation.cluster.declaration.names:
+            holder = holders[0]  # The machine has a new name.
+            record(homes, replace(home, node=holder))
+        labeled = {row["ID"] for _, row in homes.labeled(service)}
+        for name, identity in identities.items():
+            if identity in known and (name == holder) != (identity in labeled):
+                set_labels(
+                    homes.engine, identity, {label(service): "true" if name == holder else None}
+                )
+        if holder and service in homes.specs and replicas(homes.specs[service]):
+            _revive(homes, service)
+    (operation.cluster.store.directory / MOVING).unlink(missing_ok=True)
+
+
+def _revive(homes: Homes, service: str) -> None:
+    """Replace a task that lost its label, if its restart policy does not."""
+    tasks = homes.engine.get("/tasks", {"filters": {"service": [service]}})
+    last = max(tasks, key=lambda task: task["CreatedAt"], default=None)
+    if (
+        last
+        and last["DesiredState"] == "shutdown"
+        and "constraints" in last["Status"].get("Err", "")
+    ):
+
+        def forced(spec: dict[str, Any]) -> dict[str, Any]:
+            spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+            return spec
+
+        update(homes.engine, "services", service, forced)
+
+
+def warn_of_waiting(operation: Operation) -> bool:
+    """Name the services that wait for their data, and return whether there are any."""
+    findings = Homes.read(operation.view).waiting(operation.view)
+    for finding in findings.values():
+        operation.progress(f"warning: {finding}")
+    return bool(findings)
+
+
+def _identity(operation: Operation, name: str) -> str:
+    if name in operation.cluster.endpoints:
+        with suppress(NoAnswer):
+            return str(swarm_of(operation.view, operation.cluster.node(name)).get("NodeID") or "")
+    return ""
+
+
+def _read(operation: Operation, name: str) -> Any:
+    file = operation.cluster.store.directory / name
+    return json.loads(file.read_bytes()) if file.exists() else None

@@ -1,0 +1,150 @@
+"""Every command that changes a cluster goes through the gate."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+import pytest
+
+from provision.cli.app import cli, run
+from provision.cluster.act.steps import Step, carry_out
+from provision.cluster.gate import caller, passage, unfinished
+from provision.cluster.sharing.exporting import export
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
+from provision.errors import UsageError
+from tests.unit.cli.test_other_project import create
+
+READING = """plan, status, verify, ls, env, inventory, explain, node ls, swarm tokens, consul env,
+consul ui, consul backup, cluster export, cluster grants, cluster backups, monitoring status,
+monitoring ui, deploy ls, deploy ps, deploy services, service ls, service ps, service inspect,
+service logs, machine ls, machine env, machine config, machine active, machine ip, machine url,
+machine status, machine inspect, machine version"""
+WITHOUT_CLUSTER = """init, use, doc, doctor, completion, consul certificates, image node,
+image bake, image box, image prepare, image ls, image rm, image prune, image pack"""
+RUNNING_THE_USERS_OWN = """ssh, scp, docker, consul run, play, run, test, machine ssh, machine scp,
+machine mount"""
+EXEMPT = {
+    name.strip() for name in f"{READING},{WITHOUT_CLUSTER},{RUNNING_THE_USERS_OWN}".split(",")
+}
+
+ARGUMENTS = {
+    "cluster home": "db --empty",
+    "cluster import": "export",
+    "consul upgrade": "--version 1.22.0",
+    "drill": "all",
+    "machine rm": "1",
+    "node label": "1 disk=ssd",
+    "swarm restore": "export",
+}
+DESTROYING = """down, node remove, node replace, machine rm, deploy rm, service rm, recover swarm,
+recover consul, recover manager, swarm restore, consul restore, cluster restore, cluster home"""
+
+
+def walk(group, path=()):
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        if isinstance(command, click.Group):
+            yield from walk(command, (*path, name))
+        else:
+            yield " ".join((*path, name)), command
+
+
+COMMANDS = dict(walk(cli))
+
+
+def line(name):
+    required = [getattr(p.type, "choices", "1")[0] for p in COMMANDS[name].params if p.required]
+    return [*name.split(), *(ARGUMENTS[name].split() if name in ARGUMENTS else required)]
+
+
+def files(store):
+    return {p: p.read_bytes() for p in store.root.rglob("*") if p.is_file() and p.name != "lock"}
+
+
+@pytest.fixture
+def store(tmp_path, monkeypatch):
+    for name in ("PROVISION_DIR", "PROVISION_CLUSTER"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setenv("PROVISION_PASSPHRASE", "only for these tests")
+    monkeypatch.setattr("provision.cluster.data.restic.location", lambda *arguments: "backups")
+    for project in ("other", "own"):
+        (tmp_path / project).mkdir()
+        monkeypatch.chdir(tmp_path / project)
+        Path("compose.yaml").write_text("services: {web: {image: web}}")
+        Path("export").touch()
+    return create()
+
+
+class Reached(BaseException):
+    pass
+
+
+def test_the_exempt_commands_exist():
+    assert not EXEMPT - COMMANDS.keys()
+
+
+@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - EXEMPT))
+def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monkeypatch):
+    def stop(*arguments):
+        assert caller.current().selection is not None, "the command lacks @gated"
+        raise Reached
+
+    if name == "cluster import":
+        Path("export").write_text(export(store.root, store.name, "only for these tests").text)
+    before = files(store)
+    monkeypatch.setattr(passage, "_lock", stop)
+    for options in ([], ["--check"]):
+        with pytest.raises(Reached):
+            run([*line(name), *options])
+    assert files(store) == before
+
+
+@pytest.mark.parametrize("name", [name.strip() for name in DESTROYING.split(",")])
+def test_another_projects_cluster_is_not_destroyed(name, store, monkeypatch, capsys):
+    monkeypatch.chdir("../other")
+    assert run(line(name)) == 2
+    assert "belongs to the project" in capsys.readouterr().err
+
+
+def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
+    events = []
+
+    def change(plan):
+        return passage.change(store.root, store.name, plan, scope="state")
+
+    def plan(visit):
+        return [
+            Step(
+                "nest",
+                lambda: change(lambda inner: events.append(inner.store is visit.store) or []),
+            )
+        ]
+
+    checking = caller.Caller(consent=Consent(show=events.append), check=True)
+    with caller.calling(checking), pytest.raises(caller.DryRunFinished):
+        change(plan)
+    change(plan)
+    assert events == ["1. nest", True]
+
+
+def test_new_questions_appear_only_on_a_terminal():
+    loss = Effect("delete", "volume", "cache", loses_data=True)
+    step, lines = Step("stop", lambda: "stopped", [loss], terminal_only=True), []
+    assert carry_out([step], Consent(show=lines.append)) == "stopped"
+    carry_out([step], Consent(prompt=lines.append))
+    assert lines == [str(loss), "This deletes data for good: volume cache. Continue?"]
+    with pytest.raises(UsageError, match="nothing was changed"):
+        carry_out(
+            [Step("first", pytest.fail), Step("stop", pytest.fail, [loss])], Consent(yes=True)
+        )
+
+
+def test_unfinished_work_names_its_command(store):
+    for name in ("replacing/n1/record.json", "pinned"):
+        store.write_file(store.directory / name, "")
+    commands = [work.command for work in unfinished.read(store, None)]
+    assert commands == ["provision node replace n1", "provision start"]
