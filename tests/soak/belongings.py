@@ -11,6 +11,7 @@ from provision.waiting import attempts
 from tests import data_keepers
 from tests.data_keepers import lines_written, writer_node
 from tests.soak.cluster import SoakCluster, SoakFailure
+from tests.soak.faults import LOST_MACHINE, PRUNED_MACHINE
 from tests.soak.model import KINDS, Operation, State
 
 HOME = 3
@@ -25,7 +26,6 @@ SETTINGS = {"max-concurrent-downloads": 7, "labels": ["owner=soak"]}
 TIMEOUT = 300.0
 
 _DAEMON_JSON = "/etc/docker/daemon.json"
-_LOST_MACHINE = "one machine and its data lost"
 
 
 @dataclass(slots=True)
@@ -44,7 +44,9 @@ class Belongings:
     def create(self, state: State) -> None:
         for number in range(1, state.nodes + 1):
             self.soak.on(number, data_keepers.IMPORT_IMAGE)
-        data_keepers.create_writer(self._home, SERVICE, "--replicas", "0")
+        # Faults may move it, which `status` would otherwise report until it is sent home.
+        options = ("--replicas", "0", "--label", "provision.data=disposable")
+        data_keepers.create_writer(self._home, SERVICE, *options)
         self._furnish()
         self._send_home(state)
         self._wait_for_lines(SERVICE)
@@ -61,12 +63,14 @@ class Belongings:
             SoakFailure: lines or settings are lost, or provision has moved or stopped a writer.
         """
         is_on_home = operation.node == HOME
-        is_lost = is_on_home and operation.subject == _LOST_MACHINE
+        is_lost = is_on_home and operation.subject == LOST_MACHINE
         if is_lost:
             self.lines = dict.fromkeys(self.lines, 0)
         for name in self.lines:
             self._count(name)
-        if is_lost or (is_on_home and operation.kind == "replace"):
+        if is_lost or (
+            is_on_home and (operation.kind == "replace" or operation.subject == PRUNED_MACHINE)
+        ):
             self._furnish()  # A new machine gets neither containers nor settings.
         settings = json.loads(self._home(f"cat {_DAEMON_JSON}"))
         if any(settings.get(key) != value for key, value in SETTINGS.items()):
@@ -91,6 +95,7 @@ class Belongings:
         self._home(data_keepers.IMPORT_IMAGE)
         settings = json.dumps(json.loads(self._home(f"cat {_DAEMON_JSON}")) | SETTINGS)
         self._home(f"cat > {_DAEMON_JSON} <<'END'\n{settings}\nEND")
+        self._home(f"docker rm --force {CONTAINER} || true")
         data_keepers.run_writer(self._home, CONTAINER)
 
     def _send_home(self, state: State) -> None:

@@ -41,6 +41,8 @@ class Fault:
     managers: bool = False
 
 
+LOST_MACHINE, PRUNED_MACHINE = "one machine and its data lost", "one stopped container pruned"
+
 PAUSE = 60
 """Seconds that a node is paused."""
 
@@ -58,6 +60,18 @@ def lost_machine(soak: SoakCluster, node: int) -> None:
     name = soak.machine(node)
     _docker("rm", "--force", "--volumes", name)
     _docker("volume", "rm", *volume_names(name))
+
+
+def pruned_machine(soak: SoakCluster, node: int) -> None:
+    """Remove a node's container, but not its volumes."""
+    _docker("stop", soak.machine(node))
+    _docker("rm", soak.machine(node))
+
+
+def unattended_reboot(soak: SoakCluster, node: int) -> None:
+    _docker("stop", soak.machine(node))
+    time.sleep(OUTAGE)
+    _docker("start", soak.machine(node))
 
 
 def paused_machine(soak: SoakCluster, node: int) -> None:
@@ -434,7 +448,9 @@ systemctl start consul
 FAULTS: Mapping[str, Fault] = {
     "power cut of all machines at once": Fault(power_cut_of_all_machines),
     "power cut of one machine": Fault(lambda soak, node: _docker("kill", soak.machine(node))),
-    "one machine and its data lost": Fault(lost_machine),
+    LOST_MACHINE: Fault(lost_machine),
+    PRUNED_MACHINE: Fault(pruned_machine),
+    "unattended reboot of one machine": Fault(unattended_reboot, heals=True),
     "one machine paused for a minute": Fault(paused_machine, heals=True),
     "address of one machine changed": Fault(changed_address),
     "two managers cut off from each other": Fault(

@@ -39,7 +39,9 @@ class Recovery:
     seconds: float
 
 
-def operate(soak: SoakCluster, operation: Operation, state: State) -> Recovery:
+def operate(
+    soak: SoakCluster, operation: Operation, state: State, restore: Callable[[dict], bool]
+) -> Recovery:
     """Run an operation, and wait until the cluster is healthy again.
 
     Parameters:
@@ -53,22 +55,31 @@ def operate(soak: SoakCluster, operation: Operation, state: State) -> Recovery:
     _OPERATIONS[operation.kind](soak, operation, state)
     began = time.monotonic()
     is_fault = operation.kind == "fault"
-    commands = recover(soak, heals=FAULTS[operation.subject].heals) if is_fault else []
+    commands = (
+        recover(soak, heals=FAULTS[operation.subject].heals, restore=restore) if is_fault else []
+    )
     settle(soak, state)
     return Recovery(commands, round(time.monotonic() - began, 1))
 
 
-def recover(soak: SoakCluster, *, heals: bool = False) -> list[str]:
+def recover(
+    soak: SoakCluster,
+    *,
+    heals: bool = False,
+    restore: Callable[[dict], bool] = lambda status: False,
+) -> list[str]:
     """Run the commands that `provision status` suggests until the cluster is healthy.
 
     Parameters:
         heals: give the cluster time to recover by itself first.
+        restore: gets a status that no command repairs, and returns whether it has restored data.
 
     Raises:
         SoakFailure: the suggested commands did not help.
     """
     commands: list[str] = []
     deadline = time.monotonic() + (GRACE_PERIOD if heals else 0)
+    began = time.monotonic()
     while True:
         status = json.loads(soak.execute([*soak.command, "status", "--json"], check=False))
         if status["healthy"]:
@@ -76,7 +87,12 @@ def recover(soak: SoakCluster, *, heals: bool = False) -> list[str]:
         if time.monotonic() < deadline:
             time.sleep(4)
             continue
-        if len(commands) == MAX_COMMANDS:
+        if not status["repair"] and time.monotonic() < began + SETTLE_TIMEOUT:
+            if restore(status):
+                commands.append("provision cluster restore")
+            time.sleep(2)  # Services may still be starting.
+            continue
+        if len(commands) >= MAX_COMMANDS or not status["repair"]:
             raise SoakFailure(f"not healthy after {', '.join(commands)}")
         commands.append(status["repair"])
         soak.execute([*soak.command, *status["repair"].split()[1:]], check=False)

@@ -7,16 +7,20 @@ import json
 import math
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from provision.waiting import attempts
+from tests.database import Customer, addresses
 from tests.soak.belongings import Belongings
 from tests.soak.cluster import PROBE_IMAGE_PLAYBOOK, SoakCluster, SoakFailure
 from tests.soak.model import Operation, State, state_after
 from tests.soak.operate import Recovery, deploy, operate, settle
 from tests.soak.plan import closing
 from tests.soak.results import Outcome
+from tests.soak.shop import Shop
 from tests.soak.witness import RestartingWriter, writing
 
 LineProgress = Callable[[str], object]
@@ -82,24 +86,32 @@ def soak(
     """
     began = time.monotonic()
     belongings = Belongings(cluster)
+    customer = Customer(partial(addresses, cluster.folder / ".provision", cluster.name))
+    shop = Shop(cluster, customer)
     if not completed:
         _create_cluster(cluster, up, start)
         belongings.create(start)
+        shop.create()
         progress(f"{start.nodes} nodes, bootstrapped, in {time.monotonic() - began:.0f} s")
-    with writing(cluster.open, range(1, start.limits.managers + 1)) as writers:
+    with customer, ExitStack() as writing_keys:
+        writers = writing_keys.enter_context(
+            writing(cluster.open, range(1, start.limits.managers + 1))
+        )
         _wait_for_writes(writers)
         recorder = _Recorder(cluster, writers, seed, report)
         state, steps = _run_operations(
-            belongings, start, sequence, completed, began + seconds, progress, recorder
+            belongings, shop, start, sequence, completed, began + seconds, progress, recorder
         )
         for operation in closing(state):
             state = state_after(state, operation)
-            _run_operation(belongings, state, operation)
+            _run_operation(belongings, shop, state, operation)
             progress(f"  end  {operation}")
         _wait_for_writes(writers)
-        for writer in writers:
-            writer.stop()
+        writing_keys.close()
         settle(cluster, state)
+        shop.rebuild()
+        settle(cluster, state)
+        progress(f"  end  rebuilt from a backup; PostgreSQL has {len(customer.acknowledged)} rows")
         lost_writes = _lost_writes(cluster, writers)
         checks, failed_checks = _verify(cluster)
         result = Result(
@@ -129,6 +141,7 @@ def _create_cluster(cluster: SoakCluster, up: Sequence[str], start: State) -> No
 
 def _run_operations(
     belongings: Belongings,
+    shop: Shop,
     start: State,
     sequence: Sequence[Operation],
     completed: int,
@@ -149,7 +162,7 @@ def _run_operations(
         # A repeated command meets what its first run has left, and must do no harm either.
         for run, step in enumerate((operation, dataclasses.replace(operation, kill=None)), 1):
             try:
-                recorder.record(step, _run_operation(belongings, state, step))
+                recorder.record(step, _run_operation(belongings, shop, state, step))
             except SoakFailure as failure:
                 recorder.record(step, None)
                 raise SoakFailure(f"operation {number}, {step}, run {run}: {failure}") from failure
@@ -159,9 +172,13 @@ def _run_operations(
     return state, steps
 
 
-def _run_operation(belongings: Belongings, new_state: State, operation: Operation) -> Recovery:
+def _run_operation(
+    belongings: Belongings, shop: Shop, new_state: State, operation: Operation
+) -> Recovery:
     belongings.prepare(operation)
-    recovery = operate(belongings.soak, operation, new_state)
+    shop.prepare(operation, new_state)
+    recovery = operate(belongings.soak, operation, new_state, shop.restore)
+    shop.check()
     belongings.check(operation, new_state)
     return recovery
 

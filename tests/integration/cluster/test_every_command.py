@@ -78,6 +78,8 @@ def lab(tmp_path_factory):
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("XDG_STATE_HOME", str(folder / "user"))  # `use` writes there.
         environment.setenv("PROVISION_PASSPHRASE", "only for this scenario")
+        environment.setenv("XDG_DATA_HOME", str(folder / "data"))
+        environment.setenv("RESTIC_CACHE_DIR", str(folder / "cache"))
         try:
             lab("up --nodes 3", *SMALL)
             lab("bootstrap")
@@ -134,6 +136,39 @@ def test_a_volume_survives_a_stop_and_the_replacement_of_its_node(lab):
     lab("node replace 2 --yes")
     assert eventually(lambda: writer_node(manager, "db"), "db runs") == lab.node(2)
     assert worker("cat /var/lib/docker/volumes/db_data/_data/kept") == "yes\n"
+
+
+def test_a_service_moves_with_its_data_and_is_restored(lab):
+    kept = "/var/lib/docker/volumes/db_data/_data/kept"
+    lab("cluster backup")
+    assert json.loads(lab("cluster backups --json"))[0]["services"] == ["db"]
+    lab("cluster home db --move")
+    assert lab.on(1, f"cat {kept}; rm {kept}") == "yes\n"
+    lab("cluster restore --volume db_data --yes")
+    assert lab.on(1, f"cat {kept}") == "yes\n"
+
+
+def test_dry_runs_change_nothing(lab):
+    def snapshot():
+        files = {
+            p: p.read_bytes() for p in lab.state.rglob("*") if p.is_file() and p.name != "lock"
+        }
+        return files, lab("node ls --json"), lab.on(1, "docker ps -q; docker service inspect db")
+
+    before = snapshot()
+    for line in (
+        "up --nodes 1",
+        "stop",
+        "down",
+        "node drain 1 --move-data",
+        "node replace 2",
+        "machine kill @1",
+        "cluster backup",
+        "cluster home db --empty",
+    ):
+        output = lab(f"{line} --check")
+        assert "1. " in output and output.endswith("dry run: nothing was changed")
+    assert snapshot() == before
     lab("docker service rm db")
 
 
@@ -225,9 +260,10 @@ def test_images_and_stacks_are_deployed(lab):
     lab(f"image pack {image} --deb busybox-static -o idle.tar --entrypoint /bin/busybox")
     assert "1 loaded" in lab("image push idle.tar")
     service = {"image": image, "command": "sleep 1d", "stop_grace_period": "1s"}
+    service["volumes"] = ["/srv:/data"]
     service["deploy"] = {"endpoint_mode": "dnsrr"}
     (lab.folder / "compose.yaml").write_text(json.dumps({"services": {"idle": service}}))
-    lab("deploy stack shop")
+    assert "has its home" in lab("deploy stack shop")
     lab("deploy example web")
     assert lab("docker service ls --format {{.Replicas}}").split() == ["1/1", "1/1"]
     assert_outputs_kept(printed(lab.run, lab.cluster, OF_WEB_EXAMPLE), lab.cluster)

@@ -18,6 +18,7 @@ import time
 
 import pytest
 
+from provision.cluster.cluster import Cluster
 from provision.machines.vagrant import box_files, boxes, image, programs
 from provision.resources import resource
 
@@ -152,6 +153,24 @@ def test_up_restarts_the_machine_with_a_new_size(virtualbox):
     data, _, kib, _ = virtualbox.provision("ssh", NODE, "head -qn1 /srv/data /proc/meminfo").split()
     assert data == "precious"
     assert int(kib) > 1 << 20
+
+
+def test_an_unregistered_machine_gets_its_disk_back(virtualbox, monkeypatch):
+    def disks():
+        return re.findall(
+            r"ImageUUID.*", virtualbox.manage("showvminfo", NODE, "--machinereadable")
+        )
+
+    virtualbox.provision("machine", "kill", NODE)
+    before = disks()
+    virtualbox.manage("unregistervm", NODE)
+    assert "will be kept: all volumes" in virtualbox.provision("plan", "--no-install")
+    for name, value in virtualbox.environment.items():
+        monkeypatch.setenv(name, value)
+    cluster = Cluster.open(virtualbox.folder / ".provision", "swarm")
+    cluster.driver.prepare(cluster.spec, cluster.declaration.specs(), print)  # `up` without a boot
+    assert "Stopped" in virtualbox.provision("machine", "status", NODE)
+    assert before and disks() == before
 
 
 def test_down_removes_machines_disks_and_networks(virtualbox):
