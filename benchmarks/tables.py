@@ -27,6 +27,7 @@ TARGETS = {
     "bootstrap": "bench-bootstrap",
     "roles": "bench-roles",
     "nodes": "bench-nodes",
+    "backup": "bench-backup",
     "startup": "bench-startup",
 }
 """The make target that measures each result, in the order of the page."""
