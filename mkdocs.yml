@@ -26,6 +26,7 @@ nav:
       - Share a cluster: sharing.md
       - Drills: drills.md
       - Stacks: stacks.md
+      - Data and backups: data.md
       - Playbooks: playbooks.md
       - Test a role or playbook: testing.md
       - Continuous integration: ci.md
