@@ -84,6 +84,16 @@ def data_of(spec: Spec) -> dict[str, dict[str, str]]:
     }
 
 
+def read_only(spec: Spec) -> list[str]:
+    """Return the volumes and paths that a service only reads."""
+    mounts = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ()
+    return [
+        m["Source"]
+        for m in mounts
+        if m.get("ReadOnly") and m.get("Source") and may_hold_data(m["Source"])
+    ]
+
+
 @dataclass(frozen=True, slots=True)
 class Copy:
     """A volume or path on one node.
@@ -209,6 +219,12 @@ class Homes:
             with suppress(ValueError, LookupError, TypeError):
                 fields = json.loads(row["Spec"]["Labels"][RECORD])
                 records[fields["service"]] = Home(*(fields[key] for key in Home.__slots__))
+        for home in homes.in_use():  # A rollback or `docker` may have changed the mounts.
+            data = list(data_of(specs[home.service]))
+            kept = [source for source in home.data if source in data]
+            records[home.service] = replace(
+                home, data=kept or data, token=home.token if kept else ""
+            )
         return homes
 
     def in_use(self) -> list[Home]:

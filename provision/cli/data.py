@@ -141,8 +141,11 @@ def backups(
         click.echo(json.dumps(list(map(asdict, rows)), indent=2))
     else:
         table(
-            ("BACKUP", "TAKEN", "CLUSTER", "DATA OF"),
-            [(r.id, r.time, r.cluster, " ".join(r.services)) for r in rows],
+            ("BACKUP", "TAKEN", "CLUSTER", "COMPLETE", "DATA OF"),
+            [
+                (r.id, r.time, r.cluster, "yes" if r.is_complete else "no", " ".join(r.services))
+                for r in rows
+            ],
         )
 
 

@@ -1,7 +1,7 @@
 """The format of a cluster's backup, which docs/reference/formats.md describes.
 
 Each archive of data or images is a restic snapshot of its own. ``cluster.zip`` is stored last and
-names them, so a backup exists only once it is complete.
+names them, so an interrupted backup does not count.
 """
 
 from __future__ import annotations
@@ -16,14 +16,15 @@ from typing import IO, Any
 
 from provision.cluster.data.restic import Repository
 from provision.errors import DataError, UsageError
+from provision.machines.store import ClusterStore
 
 FORMAT = 1
 INDEX, MANIFEST, SWARM, CONSUL = "cluster.zip", "backup.json", "swarm.tar.gz", "consul.snap"
 STATE = "state/"
 """The folder in the index with the files of the cluster's directory."""
 
-COMPLETE, PART = "provision", "provision-part"
-"""The tags of the snapshots of indexes and of parts."""
+BACKUP, PART, COMPLETE = "provision", "provision-part", "complete"
+"""The tags of indexes, of parts, and of the indexes of backups that lack nothing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +56,7 @@ class Entry:
     cluster: str
     cluster_id: str
     services: Sequence[str]
+    is_complete: bool
 
     def __str__(self) -> str:
         return f"backup {self.id} of cluster {self.cluster}, taken {self.time}"
@@ -66,7 +68,7 @@ def tagged(row: Mapping[str, Any], key: str) -> list[str]:
 
 
 def entries(repository: Repository) -> list[Entry]:
-    """Return the complete backups, the oldest first."""
+    """Return the backups, the oldest first."""
     return [
         Entry(
             row["id"][:8],
@@ -74,8 +76,9 @@ def entries(repository: Repository) -> list[Entry]:
             row["hostname"],
             "".join(tagged(row, "cluster")),
             tagged(row, "service"),
+            COMPLETE in row["tags"],
         )
-        for row in repository.snapshots(COMPLETE)
+        for row in repository.snapshots(BACKUP)
     ]
 
 
@@ -90,21 +93,31 @@ class Backup:
 
     @classmethod
     def open(
-        cls, repository: Repository, cluster: str, named: str | None, service: str | None = None
+        cls,
+        repository: Repository,
+        store: ClusterStore,
+        named: str | None,
+        service: str | None = None,
     ) -> Backup:
         """Open the named backup, or the cluster's latest one that has a service's data."""
         matches = [
             entry
             for entry in entries(repository)
-            if (entry.id == named[:8] if named else entry.cluster == cluster)
+            if (entry.id == named[:8] if named else entry.cluster == store.name)
             and (service is None or service in entry.services)
         ]
         if not matches:
-            subject = named or f"of cluster '{cluster}'"
+            subject = named or f"of cluster '{store.name}'"
             raise UsageError(
                 f"{repository} has no backup {subject}"
                 + (f" with data of service {service}" if service else ""),
                 hint="run `provision cluster backups` to list them, and name one with --backup",
+            )
+        matches = [e for e in matches if e.cluster_id == store.read_identity()] or matches
+        if not (named or service or matches[-1].is_complete):
+            raise UsageError(
+                f"the latest {matches[-1]}, is incomplete",
+                hint="run `provision cluster backups`, and name it or another one with --backup",
             )
         content = io.BytesIO()
         repository.fetch(matches[-1].id, INDEX, content)

@@ -30,6 +30,7 @@ from provision.cluster.data import archives
 from provision.cluster.data.moving import data_effect, switch, wait_until_running
 from provision.cluster.data.restic import LastBackup, Repository
 from provision.cluster.gate.passage import Kind, Visit, change
+from provision.cluster.gate.unfinished import REBUILDING
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.operation import ConsulOperation, SwarmOperation
@@ -47,9 +48,6 @@ from provision.errors import DataError, UsageError
 from provision.machines import state as states
 from provision.machines.releases import RELEASES
 from provision.report.command_output import CommandOutput
-
-MARKER = "rebuilding"
-"""The file in the cluster's directory with the ID of the backup, and the completed steps."""
 
 _OF_OLD_MACHINES = re.compile(r"state\.json|(tls|consul)/servers/.*|group_vars/all/proxies\.yml")
 
@@ -74,9 +72,9 @@ def rebuild(
     """
 
     def plan(visit: Visit) -> list[Step]:
-        marker = visit.store.directory / MARKER
+        marker = visit.store.directory / REBUILDING
         begun = json.loads(marker.read_bytes()) if marker.exists() else {}
-        backup = Backup.open(repository, name, named or begun.get("backup"))
+        backup = Backup.open(repository, visit.store, named or begun.get("backup"))
         completed = begun["completed"] if begun.get("backup") == backup.entry.id else []
         return _Rebuilding(visit, backup, output, completed, variables).steps(servers, driver)
 
@@ -239,12 +237,12 @@ class _Rebuilding:
 
     def _record(self) -> None:
         progress = {"backup": self._backup.entry.id, "completed": self._completed}
-        self._store.write_file(self._store.directory / MARKER, json.dumps(progress))
+        self._store.write_file(self._store.directory / REBUILDING, json.dumps(progress))
 
     def _refuse_swarms(self, proposal: Proposal) -> None:
         survey, present = proposal.survey, proposal.present
         busy = [f"{name} is in a swarm" for name, node in survey.nodes.items() if node.is_in_swarm]
-        if not (self._store.directory / MARKER).exists():
+        if not (self._store.directory / REBUILDING).exists():
             busy += [f"{name} does not answer" for name in survey.silent]
             disks = (
                 surviving_disks(present, present.driver.machines(present.spec)) if present else ()
@@ -375,4 +373,4 @@ class _Rebuilding:
             if self._store.secrets.with_name(f"{part}.yml").exists():
                 operation.progress(f"warning: run `provision {command}` again for the new nodes")
         LastBackup(self._backup.entry.time, str(self._backup.repository)).write(self._store)
-        (self._store.directory / MARKER).unlink()
+        (self._store.directory / REBUILDING).unlink()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from dataclasses import replace
 from functools import partial
 
 from provision.access.homes import Home, Homes
@@ -49,7 +50,7 @@ def steps(
     users = [home for home in known.values() if volume in home.data]
     if service is None and len({home.node for home in users}) == 1:
         service = users[0].service
-    backup = Backup.open(repository, operation.cluster.name, named, service)
+    backup = Backup.open(repository, operation.cluster.store, named, service)
     parts = [
         p
         for p in backup.parts("data")
@@ -70,34 +71,44 @@ def steps(
             f"service {service} no longer is a single replica with local data",
             hint="deploy it as it was, and run the same command again",
         )
-    household = Household.of(
-        operation, homes, known.get(service) or Home(service, "", "", list(part.paths))
-    )
+    home = known.get(service)
+    if home is None or not home.data:
+        home = Home(service, home.node if home else "", "", list(part.paths))
+    household = Household.of(operation, homes, home)
     sources = [s for s in household.sources if s in part.paths and volume in (None, s)]
     target = household.destination(node)
     others = [source for source in household.sources if source not in sources]
-    is_at_home = household.members[0].is_on(target, household.copies)
+    is_at_home = target == household.node and replace(
+        home, data=[s for s in home.data if s in others]
+    ).is_on(target, household.copies)
     if not sources or (volume and others and not is_at_home):
         raise UsageError(
             f"nothing was changed, because service {service} needs {', '.join(others)} on {target}",
             hint=f"use --service {service} without --volume, and a backup that has its data",
         )
     household.refuse_other_writers(target)
-    lacking = (
-        f"without {', '.join(others)}, which the backup lacks" if others and not is_at_home else ""
-    )
+    emptied = [] if is_at_home else others
+    lacking = f"without {', '.join(emptied)}, which the backup lacks" if emptied else ""
+
+    def fill() -> None:
+        switch(operation, target, emptied, empty=True)
+        switch(operation, target, sources)
+
+    details = [str(backup.entry)]
+    if backup.entry.cluster_id != operation.cluster.store.read_identity():
+        details.append("warning: it is from another cluster, or from before a rebuild")
     effects = [Effect("restart", "service", h.service, target, lacking) for h in household.members]
     return [
         Step(
             f"unpack {', '.join(sources)} on {target}",
             partial(unpack, operation, backup, part, target, sources),
             (),
-            [str(backup.entry)],
+            details,
         ),
         Step(
             f"restart {household.names} with the restored files",
-            partial(household.resettle, target, partial(switch, operation, target, sources)),
-            [*effects, *household.displaced(target, sources)],
+            partial(household.resettle, target, fill),
+            [*effects, *household.displaced(target, [*sources, *emptied])],
             question=f"Return {', '.join(sources)} to the state of {backup.entry.time}?",
         ),
     ]

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from functools import partial
+from itertools import dropwhile
 from pathlib import Path
 from typing import IO
 
@@ -113,11 +114,12 @@ class Taking:
         ):
             if service in seen or not (home.data and (home.node or service in homes.records)):
                 continue
-            household = Household.of(self._operation, homes, home)
+            household = Household.of(self._operation, homes, home, measure=False)
             if not household.sources:
                 continue
-            if not household.members[0].is_on(home.node, household.copies):
-                if service in homes.specs:
+            if service not in household.intact:
+                is_silent = home.node in self._cluster.endpoints.keys() - household.copies.keys()
+                if service in homes.specs or is_silent:
                     reason = (
                         "no longer has it" if home.node in household.copies else "does not answer"
                     )
@@ -126,7 +128,7 @@ class Taking:
                     )
                 continue
             copies = household.copies[home.node]
-            members = [m for m in household.members if m.is_on(home.node, household.copies)]
+            members = [m for m in household.members if m.service in household.intact]
             seen |= {member.service for member in members}
             paths = {s: copies[s].path for s in household.sources if s in copies}
             labels = {source: household.labels(source) for source in paths}
@@ -238,7 +240,8 @@ class Taking:
                 index.writestr(contents.MANIFEST, json.dumps(manifest, indent=2))
             file.seek(0)
             services = [f"service={name}" for part in self._parts for name in part.services]
-            tags = [contents.COMPLETE, *self._tags, *services]
+            tags = [contents.BACKUP, *self._tags, *services]
+            tags += [] if self.missing else [contents.COMPLETE]
             self.identity = self._repository.store(contents.INDEX, cluster.name, tags, file)[:8]
         if not self.missing:
             LastBackup(
@@ -265,7 +268,9 @@ class Taking:
             "forget", "--group-by=host", f"--tag={contents.COMPLETE},{self._cluster_tag}", *rules
         )
         rows = repository.snapshots(self._cluster_tag)
-        runs = [tagged(row, "run") for row in rows if contents.COMPLETE in row["tags"]]
+        # Incomplete backups take no place of a complete one, and expire with the one before them.
+        kept = dropwhile(lambda row: contents.COMPLETE not in row["tags"], rows)
+        runs = [tagged(row, "run") for row in kept if contents.BACKUP in row["tags"]]
         if unused := [row["id"] for row in rows if tagged(row, "run") not in runs]:
             repository.run("forget", *unused)
         repository.run("prune")

@@ -18,7 +18,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data.restic import LastBackup
-from provision.cluster.gate.unfinished import Work
+from provision.cluster.gate.unfinished import REBUILD, Work
 from provision.cluster.gate.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.sharing import origin as origins
@@ -152,6 +152,8 @@ class Status:
     @property
     def repair(self) -> tuple[str, str] | None:
         """Return the command that repairs the cluster and its purpose; None if there is none."""
+        if REBUILD in self.unfinished:
+            return REBUILD.command, f"continue {REBUILD.subject}"
         failed = {check.name for check in self.checks if check.findings}
         return repair(self.nodes, failed, self.origin)
 

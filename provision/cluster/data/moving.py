@@ -12,6 +12,7 @@ from functools import partial
 
 from provision.access.homes import (
     Copies,
+    Copy,
     Home,
     Homes,
     data_of,
@@ -19,6 +20,7 @@ from provision.access.homes import (
     has_home,
     label,
     on_node,
+    read_only,
     replicas,
 )
 from provision.access.view import NoAnswer, Node
@@ -62,29 +64,43 @@ def data_effect(verb: str, source: str, node: str, details: str) -> Effect:
 
 @dataclass(frozen=True)
 class Household:
-    """Services that share data on one node, and therefore change their home together."""
+    """Services that share data on one node, and therefore change their home together.
+
+    Parameters:
+        intact: the services whose data is known to be on that node.
+    """
 
     operation: Operation
     homes: Homes
     members: Sequence[Home]
     copies: Copies
+    intact: Collection[str]
 
     @classmethod
-    def of(cls, operation: Operation, homes: Homes, first: Home) -> Household:
+    def of(
+        cls, operation: Operation, homes: Homes, first: Home, *, measure: bool = True
+    ) -> Household:
+        def mounted(home: Home) -> list[str]:
+            spec = homes.specs.get(home.service)
+            return sorted({*home.data, *(data_of(spec) if spec else ())})
+
         members = [first]
         others = [
             h for h in places(homes).values() if h.node == first.node and h.service != first.service
         ]
         for member in members:  # The list grows.
-            members += [h for h in others if h not in members and _overlap(h.data, member.data)]
+            members += [
+                h for h in others if h not in members and _overlap(mounted(h), mounted(member))
+            ]
         copies = find_copies(
-            operation.view, {s for home in members for s in home.data}, measure=True
+            operation.view, {s for home in members for s in mounted(home)}, measure=measure
         )
+        intact = [home.service for home in members if home.is_on(home.node, copies)]
         remote = {s for own in copies.values() for s, copy in own.items() if not copy.is_local}
         members = [
-            replace(home, data=[s for s in home.data if s not in remote]) for home in members
+            replace(home, data=[s for s in mounted(home) if s not in remote]) for home in members
         ]
-        return cls(operation, homes, members, copies)
+        return cls(operation, homes, members, copies, intact)
 
     @property
     def node(self) -> str:
@@ -136,6 +152,11 @@ class Household:
             if home.node == node and _overlap(home.data, self.sources):
                 return f"has data of service {home.service} under the same name"
         for spec in (self.homes.specs.get(home.service) for home in self.members):
+            inputs = [s for s in read_only(spec) if not _overlap([s], self.sources)] if spec else []
+            copies = find_copies(self.operation.view, inputs)
+            for source, copy in copies.get(self.node, {}).items():
+                if not copy.is_empty and copies.get(node, {}).get(source, Copy()).is_empty:
+                    return f"lacks {source}, which is mounted read-only and is not copied"
             image = spec["TaskTemplate"]["ContainerSpec"]["Image"] if spec else ""
             if (
                 image
@@ -268,7 +289,7 @@ def wait_until_running(operation: Operation, service: str, seconds: float) -> No
 def move(household: Household, node: str, wait: float = DRAIN_TIMEOUT) -> Step:
     """Return the step that moves services with their data. The old node keeps its copy."""
     cluster, origin, sources = household.operation.cluster, household.node, household.sources
-    if not household.members[0].is_on(origin, household.copies):
+    if household.members[0].service not in household.intact:
         raise UsageError(
             f"the data of {household.names} cannot be moved, because {origin or 'its node'} does "
             "not answer or no longer has it",
@@ -287,7 +308,18 @@ def move(household: Household, node: str, wait: float = DRAIN_TIMEOUT) -> Step:
             )
         switch(household.operation, node, present)
 
+    readers = [
+        name
+        for name, spec in household.homes.specs.items()
+        if _overlap(read_only(spec), sources) and name not in household.intact
+    ]
     effects = [
+        *(
+            Effect(
+                "keep", "service", name, details="it only reads the data, and does not follow it"
+            )
+            for name in readers
+        ),
         *(
             Effect("move", "service", h.service, origin, "it is down during the copy")
             for h in household.members
@@ -343,6 +375,13 @@ def rehoming(
             f"nothing was changed, because {node} does not have {', '.join(missing)}",
             hint=f"add --move to copy the data there, or run `provision cluster home {service}` to "
             "list the copies",
+        )
+
+    is_filled = any(not copy.is_empty for copy in household.copies[node].values())
+    if not is_filled and not (node == household.node and service in household.intact):
+        raise UsageError(
+            f"nothing was changed, because {', '.join(sources)} on {node} has no files",
+            hint="add --move to copy the data there, or --empty to start without it",
         )
 
     def stay() -> None:

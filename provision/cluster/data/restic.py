@@ -25,6 +25,7 @@ from provision.terminal import clean, quantity
 
 _LAST_BACKUP = "last-backup.json"
 _CREDENTIALS = re.compile(r"(?<=//)[^/@\s]*:[^/\s]*@")
+_HIDDEN = "***@"
 _FULL = re.compile("no space left|quota exceeded")
 _TRACE = re.compile(r"\s|(github|golang|main|runtime)\.")
 _BACKEND = re.compile(r"[a-z0-9]+:")
@@ -71,6 +72,11 @@ def location(store: ClusterStore, named: str | None) -> str:
     base = os.environ.get("XDG_DATA_HOME") or "~/.local/share"
     named = named or os.environ.get("RESTIC_REPOSITORY")
     text = named or (last.repository if last else f"{base}/provision/backups/{store.name}")
+    if _HIDDEN in text:
+        raise UsageError(
+            f"the credentials for {text} are not stored",
+            hint="set $RESTIC_REPOSITORY to the whole URL",
+        )
     return text if _BACKEND.match(text) else str(Path(text).expanduser().absolute())
 
 
@@ -90,7 +96,7 @@ class Repository:
     password: str | None = field(repr=False)
 
     def __str__(self) -> str:
-        return _CREDENTIALS.sub("", self.location)
+        return _CREDENTIALS.sub(_HIDDEN, self.location)
 
     def run(self, *arguments: str) -> bytes:
         with self._running(*arguments) as child:
@@ -171,7 +177,7 @@ class Repository:
             child.wait()
             watcher.join()
         if child.returncode:
-            raise self._error(arguments[0], clean(_CREDENTIALS.sub("", "".join(lines))))
+            raise self._error(arguments[0], clean(_CREDENTIALS.sub(_HIDDEN, "".join(lines))))
 
     def _error(self, command: str, text: str) -> ProvisionError:
         if "wrong password" in text:

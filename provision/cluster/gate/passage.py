@@ -158,6 +158,8 @@ def _lock(store: ClusterStore, scope: Scope, cleanup: ExitStack) -> ClusterStore
         raise no_such_cluster(store)
     if scope != "services":
         cleanup.enter_context(store.lock(imported=scope == "files"))
+        if scope == "nodes":
+            unfinished.refuse_half_rebuilt(store)
         cleanup.callback(_locked.reset, _locked.set((*_locked.get(), store)))
     return store
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.swarm import outage, restart, returning
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.upgrade import UPGRADE_LABEL
+from provision.errors import UsageError
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
 
@@ -39,8 +41,12 @@ class Work:
         return clean(f"{self.subject} is not finished; run `{self.command}`")
 
 
+REBUILDING = "rebuilding"
+"""The file in the cluster's directory with the ID of a backup, and the restored parts."""
+
+REBUILD = Work("the rebuild from a backup", "cluster restore")
+
 _MARKERS = {
-    "rebuilding": Work("the rebuild from a backup", "cluster restore"),
     "reclaiming": Work("reclaiming the cluster", "cluster reclaim"),
     "restoring": Work("the restore of the swarm", "swarm restore FILE"),
     "first-bootstrap": Work("the first bootstrap", "bootstrap"),
@@ -55,6 +61,9 @@ _MARKERS = {
 
 def read(store: ClusterStore, view: ClusterView | None) -> Iterator[Work]:
     """Yield the unfinished work that this workspace and the nodes that answer have recorded."""
+    if (store.directory / REBUILDING).exists():  # It finishes everything else.
+        yield REBUILD
+        return
     if view is not None:
         for node in interrupted(view):
             resume = partial(restart.resume, names=[node.name])
@@ -69,6 +78,16 @@ def read(store: ClusterStore, view: ClusterView | None) -> Iterator[Work]:
         if grant.revoked:
             yield Work(f"revoking the access of {grant.name}", f"cluster revoke {grant.name}")
     yield from (work for name, work in _MARKERS.items() if (store.directory / name).exists())
+
+
+def refuse_half_rebuilt(store: ClusterStore) -> None:
+    """Raise UsageError if a command could form an empty swarm in place of the one in a backup."""
+    marker = store.directory / REBUILDING
+    if marker.exists() and "swarm" not in json.loads(marker.read_bytes())["completed"]:
+        raise UsageError(
+            f"nothing was changed, because {REBUILD.subject} is not finished",
+            hint=f"run `{REBUILD.command}` again; to give it up, remove {marker}",
+        )
 
 
 def settle(operation: Operation, *, check: bool) -> None:

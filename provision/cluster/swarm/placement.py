@@ -14,6 +14,7 @@ from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, fates
 from provision.cluster.survey.tasks import Task
+from provision.cluster.swarm import returning
 from provision.errors import MachineError
 from provision.terminal import clean, quantity
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
@@ -90,6 +91,8 @@ def set_availability(
     if availability == "drain":
         drain(operation, node, manager, identity, wait)
     else:
+        if availability == "active":  # Its unused volumes may have been pruned meanwhile.
+            returning.label_homes(operation)
         _apply_availability(operation, manager, node, identity, availability)
 
 

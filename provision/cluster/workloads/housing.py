@@ -15,12 +15,21 @@ from provision.access.homes import (
     data_of,
     find_copies,
     has_home,
+    label,
     listing,
     replicas,
     setting,
 )
 from provision.access.view import ClusterView, Finding
-from provision.cluster.swarm.homes import allowed, at_home, candidates, marked, record, tie
+from provision.cluster.swarm.homes import (
+    allowed,
+    at_home,
+    candidates,
+    marked,
+    record,
+    set_labels,
+    tie,
+)
 from provision.compose.stack import Stack
 from provision.errors import UsageError
 from provision.terminal import clean
@@ -59,9 +68,13 @@ def choose(
         return max(preferred, key=lambda node: len(own.get(node, ())), default="")
     if holders := [node for node in filled if set(filled[node].items()) == everything]:
         return next((node for node in preferred if node in holders), holders[0])
-    raise UsageError(
-        f"nothing was changed, because several nodes have data of service {service}:"
-        + "".join(f"\n  {clean(line)}" for line in listing(own)),
+    raise _unclear(service, own, f"several nodes have data of service {service}")
+
+
+def _unclear(service: str, copies: Copies, reason: str) -> UsageError:
+    return UsageError(
+        f"nothing was changed, because {reason}, and these copies may be outdated:"
+        + "".join(f"\n  {clean(line)}" for line in listing(copies)),
         hint=f"run `provision cluster home {service} --node NODE` to choose one, which deletes "
         f"nothing; or add the label `{SETTING}: {DISPOSABLE}` to the service",
     )
@@ -81,6 +94,7 @@ class Housing:
     progress: Callable[[str], None]
     chosen: dict[str, Home] = field(default_factory=dict)
     waiting: list[Finding] = field(default_factory=list)
+    _lost: list[str] = field(default_factory=list)
     _unrecorded: dict[str, tuple[Spec, bool]] = field(default_factory=dict)
 
     def plan(self, stack: Stack) -> Stack:
@@ -106,6 +120,9 @@ class Housing:
             home = self.chosen[name]
             data = {s: labels for s, labels in data_of(spec).items() if s in home.data}
             record(self.homes, marked(self.view, name, home.node, data) if can_mark else home)
+        for name in self._lost:
+            for _, row in self.homes.labeled(name):
+                set_labels(self.homes.engine, row["ID"], {label(name): None})
         for name in untied:
             if name not in self._unrecorded:
                 tie(self.homes, name)
@@ -129,6 +146,8 @@ class Housing:
             kept = replace(home, data=[source for source in home.data if source in data])
             if replicas(spec) and (finding := homes.obstacle(kept, copies)):
                 self.waiting.append(finding)
+            if home.node in copies and not kept.is_on(home.node, copies):
+                self._lost.append(name)
             if not kept.is_on(home.node, copies) or (home.token and list(home.data) == data):
                 return home
             node = home.node
@@ -166,12 +185,22 @@ class Housing:
     ) -> str:
         name, homes = spec["Name"], self.homes
         last = homes.last_node(name)
-        if last in permitted and last not in copies and not listing(copies):
+        others = {node: copies[node] for node in permitted if node in copies}
+        if last in permitted and last not in copies:
+            if listing(others):
+                raise _unclear(name, others, f"{last}, where {name} last ran, does not answer")
             return last
         for other in [*self.chosen.values(), *homes.in_use()]:
             # Its home settles which copy is the right one.
             if not last and other.node in permitted and set(data) <= set(other.data):
                 return other.node
+        old = None if name in homes.specs else homes.records.get(name)
+        if (
+            old
+            and set(old.data) & set(data)
+            and listing({n: others[n] for n in others if n != old.node})
+        ):
+            raise _unclear(name, others, f"the data of {name} on {old.node} is gone")
         planned = [home.node for home in self.chosen.values()]
         free = sorted(candidates(homes, [spec], planned), key=lambda node: node not in copies)
         sharing = [home.node for home in self.chosen.values() if set(home.data) & set(data)]

@@ -239,6 +239,9 @@ def test_a_new_machine_with_the_old_name_waits_for_a_restore(shop, customer):
     assert "that node no longer has it" in shop("bootstrap")
     assert "shop_rows" not in shop.on(2, "docker volume ls")
     assert "lacks" in shop("cluster backup --keep-last 1", expect=1)
+    assert "is incomplete" in shop("cluster restore --check", expect=2)
+    shop.on(2, "docker volume create shop_rows")
+    assert "has no files" in shop("cluster home shop_db --node 2", expect=2)
     customer.acknowledged = saved
     shop("cluster restore --service shop_db --yes")
     assert customer.check() == shop.node(2)
@@ -257,12 +260,26 @@ def test_a_killed_rebuild_brings_everything_back(shop, customer):
     customer.acknowledged = saved
     assert "restore the swarm" in shop("cluster restore --check") and not shop.state.exists()
     shop.kill("cluster restore --yes", (shop.state / "restoring").exists)
+    assert "cluster restore" in shop("bootstrap", expect=2)
     shop("cluster restore --yes")
     assert customer.check() == shop.node(2)
     assert shop("consul kv get kept") == "yes\n"
     assert shop.on(1, "cat '/srv/my notes/file'") == "new\n"
     assert "rack=7" in shop("node ls")
     assert shop.wait_until_healthy()["unfinished"] == []
+
+
+def test_a_later_mount_is_saved_and_a_pruned_volume_starts_nothing(shop):
+    shop.deploy("memo", notes("text:/text", placement={"constraints": ["node.role==worker"]}))
+    shop.on(1, "docker service update -q --mount-add src=later,dst=/later memo_app")
+    assert "save later, memo_text" in shop("cluster backup --check")
+    shop("node drain 2 --no-wait")
+    prune = "docker container prune -f >/dev/null; docker volume rm memo_text"
+    eventually(lambda: shop.on(2, prune, check=False), "the volume is removed")
+    shop("node activate 2")
+    assert "provision.home.memo_app" not in shop.on(1, f"docker node inspect {shop.node(2)}")
+    shop.wait_for_finding("memo_app waits for its data")
+    shop("deploy rm --yes memo")
 
 
 def test_a_removed_node_hands_its_data_over(shop, customer):

@@ -50,5 +50,5 @@ def test_a_full_disk_is_named(tmp_path):
 
 def test_the_password_in_a_url_is_never_shown():
     repository = Repository("rest:http://ann:secret@127.0.0.1:1/lab", "secret")
-    assert str(repository) == "rest:http://127.0.0.1:1/lab"
+    assert str(repository) == "rest:http://***@127.0.0.1:1/lab"
     assert "secret" not in repr(repository)
