@@ -107,6 +107,7 @@ class Customer:
                 with suppress(OSError), _connect(address) as query:
                     query("create table if not exists orders (id int primary key)")
                     present = set(map(int, query("select id from orders")))
+                    self._number = max([self._number, *present])
                     if missing := self.acknowledged - present:
                         self.losses.append(f"{node} answered without {len(missing)} rows")
                     while not self._stopped.wait(0.05):

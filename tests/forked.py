@@ -24,7 +24,7 @@ _CONTEXT.set_forkserver_preload(
     [
         __name__,
         *(f"provision.cli.{name}" for name in ("play", "up", "bootstrap", "verify", "status")),
-        *(f"provision.cluster.{name}" for name in ("up", "bootstrap", "verify")),
+        *(f"provision.cluster.{name}" for name in ("up", "commands.bootstrap", "commands.verify")),
         "provision.machines.docker.driver",
         "provision.transport.ssh",
         "provision.verify.run",

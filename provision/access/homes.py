@@ -40,6 +40,11 @@ def constraint(service: str) -> str:
     return f"node.labels.{label(service)}==true"
 
 
+def is_constraint(text: object) -> bool:
+    """Return whether a constraint asks for a home: a service's own, or one whose data it reads."""
+    return str(text).startswith(f"node.labels.{RECORD}.")
+
+
 def constraints(spec: Spec) -> list[str]:
     return list((spec["TaskTemplate"].get("Placement") or {}).get("Constraints") or ())
 

@@ -76,6 +76,8 @@ def _open(
             hint="use --password-file FILE, or set $RESTIC_PASSWORD",
         )
     twice = creates and not Path(place, "config").exists()
+    if twice:
+        click.echo("The first backup sets the password. Keep it: restores need it.", err=True)
     return Repository(
         place,
         click.prompt(

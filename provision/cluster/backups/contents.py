@@ -100,24 +100,29 @@ class Backup:
         service: str | None = None,
     ) -> Backup:
         """Open the named backup, or the cluster's latest one that has a service's data."""
+        listed = entries(repository)
+        hint = f"run `provision cluster backups -r {repository}`, and name one with --backup"
         matches = [
             entry
-            for entry in entries(repository)
+            for entry in listed
             if (entry.id == named[:8] if named else entry.cluster == store.name)
             and (service is None or service in entry.services)
         ]
         if not matches:
+            saved = sorted({name for entry in listed for name in entry.services})
+            if service and saved and service not in saved:
+                hint = f"use one of: {', '.join(saved)}"
             subject = named or f"of cluster '{store.name}'"
             raise UsageError(
                 f"{repository} has no backup {subject}"
                 + (f" with data of service {service}" if service else ""),
-                hint="run `provision cluster backups` to list them, and name one with --backup",
+                hint=hint,
             )
         matches = [e for e in matches if e.cluster_id == store.read_identity()] or matches
         if not (named or service or matches[-1].is_complete):
             raise UsageError(
                 f"the latest {matches[-1]}, is incomplete",
-                hint="run `provision cluster backups`, and name it or another one with --backup",
+                hint=hint,
             )
         content = io.BytesIO()
         repository.fetch(matches[-1].id, INDEX, content)

@@ -163,6 +163,7 @@ class _Rebuilding:
         has_consul = f"{contents.STATE}consul/disabled" not in backup.index.namelist()
         self._old = Declaration.load(self._state.declaration, has_consul=has_consul)
         self._names: dict[str, str] = {}
+        self._reminder = ""
 
     def steps(self, servers: Sequence[DeclaredNode], driver: str | None) -> list[Step]:
         store, backup, is_new = self._store, self._backup, not self._store.state_file.exists()
@@ -194,7 +195,8 @@ class _Rebuilding:
         ]
         details += [f"warning: the backup lacks {line}" for line in backup.manifest["missing"]]
         if obstacle:
-            details.append(f"warning: deploy your stacks again afterward, because {obstacle}")
+            self._reminder = f"warning: your stacks have to be deployed again, because {obstacle}"
+            details.append(self._reminder)
 
         def create() -> None:
             if is_new:
@@ -238,6 +240,7 @@ class _Rebuilding:
     def _record(self) -> None:
         progress = {"backup": self._backup.entry.id, "completed": self._completed}
         self._store.write_file(self._store.directory / REBUILDING, json.dumps(progress))
+        LastBackup(self._backup.entry.time, str(self._backup.repository)).write(self._store)
 
     def _refuse_swarms(self, proposal: Proposal) -> None:
         survey, present = proposal.survey, proposal.present
@@ -352,7 +355,9 @@ class _Rebuilding:
         whole_file.write(file, self._backup.index.read(contents.CONSUL))
         operation = self._operation(ConsulOperation)
         operation.settle()
-        consul_backup.restore(operation, file)
+        operation.progress("restoring Consul")
+        # On new machines, its repairs and its way back are no news.
+        consul_backup.restore(replace(operation, progress=lambda line: None), file)
         file.unlink()
 
     def _restore_swarm(self, archive: bytes) -> None:
@@ -372,5 +377,8 @@ class _Rebuilding:
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if self._store.secrets.with_name(f"{part}.yml").exists():
                 operation.progress(f"warning: run `provision {command}` again for the new nodes")
-        LastBackup(self._backup.entry.time, str(self._backup.repository)).write(self._store)
+        if self._reminder:
+            operation.progress(self._reminder)
+        if self._backup.entry.cluster != self._store.name:  # A copy gets backups of its own.
+            LastBackup.forget(self._store)
         (self._store.directory / REBUILDING).unlink()

@@ -46,7 +46,7 @@ def steps(
 ) -> list[Step]:
     """Return the steps that restore a service or a volume, from the named or the latest backup."""
     homes = Homes.read(operation.view)
-    known = places(homes)
+    known, volume = places(homes), volume and volume.rstrip("/")
     users = [home for home in known.values() if volume in home.data]
     if service is None and len({home.node for home in users}) == 1:
         service = users[0].service

@@ -263,6 +263,7 @@ class Taking:
         if self.missing:
             return
         repository = self._repository
+        before = contents.entries(repository)
         repository.run("unlock")  # This removes only the locks of processes that have ended.
         repository.run(
             "forget", "--group-by=host", f"--tag={contents.COMPLETE},{self._cluster_tag}", *rules
@@ -273,4 +274,7 @@ class Taking:
         runs = [tagged(row, "run") for row in kept if contents.BACKUP in row["tags"]]
         if unused := [row["id"] for row in rows if tagged(row, "run") not in runs]:
             repository.run("forget", *unused)
+        remaining = contents.entries(repository)
+        for entry in (entry for entry in before if entry not in remaining):
+            self._operation.progress(f"deleted {entry}")
         repository.run("prune")

@@ -15,6 +15,8 @@ from provision.access.homes import (
     Copy,
     Home,
     Homes,
+    constraint,
+    constraints,
     data_of,
     find_copies,
     has_home,
@@ -311,7 +313,9 @@ def move(household: Household, node: str, wait: float = DRAIN_TIMEOUT) -> Step:
     readers = [
         name
         for name, spec in household.homes.specs.items()
-        if _overlap(read_only(spec), sources) and name not in household.intact
+        if _overlap(read_only(spec), sources)
+        and not any(constraint(h.service) in constraints(spec) for h in household.members)
+        and name not in household.intact
     ]
     effects = [
         *(

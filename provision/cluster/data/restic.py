@@ -45,6 +45,10 @@ class LastBackup:
             return cls(datetime.fromisoformat(fields["time"]).isoformat(), fields["repository"])
         return None
 
+    @staticmethod
+    def forget(store: ClusterStore) -> None:
+        (store.directory / _LAST_BACKUP).unlink(missing_ok=True)
+
     def write(self, store: ClusterStore) -> None:
         store.write_file(store.directory / _LAST_BACKUP, json.dumps(asdict(self)))
 

@@ -53,7 +53,7 @@ _MARKERS = {
     "joining-consul": Work("joining nodes to Consul", "bootstrap"),
     "consul/next-ca.pem": Work("the rotation of Consul's CA", "consul rotate certs --authority"),
     returning.LABELS: Work("the return of nodes to the swarm", "bootstrap swarm"),
-    returning.MOVING: Work("a move of data", "bootstrap swarm", returning.label_homes),
+    returning.MOVING: Work("a move or restore of data", "bootstrap swarm", returning.label_homes),
     "pinned": Work("the return of pinned services to their data", "start", outage.end),
 }
 """Maps files in the cluster's directory to the work during which they exist."""

@@ -119,13 +119,13 @@ def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Serv
     names = {node["ID"]: _host_name(node) for node in nodes}
     tasks = [(names[task["node"]], task["state"]) for task in row["tasks"] if task["node"] in names]
     home = homes.constraint(row["name"])
-    constraints = tuple(str(text) for text in row["constraints"] if text != home)
+    constraints = tuple(str(text) for text in row["constraints"] if not homes.is_constraint(text))
     return Service(
         name=str(row["name"]),
         mode=str(row["mode"]),
         replicas=int(row["replicas"]),
         constraints=constraints,
-        has_home=home in row["constraints"],
+        has_home=any(map(homes.is_constraint, row["constraints"])),
         volumes=tuple(map(str, row["volumes"])),
         binds=tuple(map(str, row["binds"])),
         running_on=frozenset(name for name, state in tasks if state not in ENDED_STATES),

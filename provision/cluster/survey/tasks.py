@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from provision.access.homes import constraint
+from provision.access.homes import is_constraint
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,6 @@ def read_schedule(swarm: Mapping[str, Any] | None) -> Schedule:
 
 
 def _task(row: Mapping[str, Any]) -> Task:
-    home = constraint(row["service"])
     return Task(
         id=str(row["id"]),
         service=str(row["service"]),
@@ -69,8 +68,8 @@ def _task(row: Mapping[str, Any]) -> Task:
         slot=int(row["slot"]),
         mode=str(row["mode"]),
         is_running=bool(row["running"]),
-        constraints=tuple(str(text) for text in row["constraints"] if text != home),
-        has_home=home in row["constraints"],
+        constraints=tuple(str(text) for text in row["constraints"] if not is_constraint(text)),
+        has_home=any(map(is_constraint, row["constraints"])),
         max_per_node=int(row["max_per_node"]),
         host_ports=frozenset(map(str, row["host_ports"])),
         cpus=int(row["cpus"]),

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from provision.access.homes import (
     DISPOSABLE,
@@ -12,11 +14,14 @@ from provision.access.homes import (
     Home,
     Homes,
     Spec,
+    constraint,
+    constraints,
     data_of,
     find_copies,
     has_home,
     label,
     listing,
+    read_only,
     replicas,
     setting,
 )
@@ -107,9 +112,25 @@ class Housing:
             if home := self._home(spec):
                 self.chosen[home.service] = home
                 self._warn_of_overlaps(spec)
-        return replace(
-            stack, services=[at_home(s) if s["Name"] in self.chosen else s for s in stack.services]
-        )
+        return replace(stack, services=list(map(self._placed, stack.services)))
+
+    def _placed(self, spec: dict[str, Any]) -> dict[str, Any]:
+        """Tie a service to its home, or else to that of the data which it only reads."""
+        name, own = spec["Name"], self.chosen.get(spec["Name"])
+        writers = [home for home in self.chosen.values() if set(home.data) & set(read_only(spec))]
+        nodes = [own.node] if own else allowed(self.homes, spec)
+        leader = next((home for home in writers if home.node in nodes), None)
+        if leader and not own and replicas(spec) in (0, 1):
+            spec, nodes = deepcopy(spec), [leader.node]
+            texts = [*constraints(spec), constraint(leader.service)]
+            spec["TaskTemplate"].setdefault("Placement", {})["Constraints"] = texts
+        for home in writers:
+            if nodes != [home.node]:
+                self._say(
+                    f"warning: service {name} can run on other nodes than {home.node}, where it "
+                    f"does not see what {home.service} writes"
+                )
+        return at_home(spec) if own else spec
 
     def apply(self) -> bool:
         """Record the planned homes, and return whether that has changed anything."""
@@ -203,14 +224,18 @@ class Housing:
             raise _unclear(name, others, f"the data of {name} on {old.node} is gone")
         planned = [home.node for home in self.chosen.values()]
         free = sorted(candidates(homes, [spec], planned), key=lambda node: node not in copies)
-        sharing = [home.node for home in self.chosen.values() if set(home.data) & set(data)]
+        sharing = [
+            home.node for home in self.chosen.values() if set(home.data) & {*data, *read_only(spec)}
+        ]
         preferred = [node for node in (last, *sharing, *free, *permitted) if node in permitted]
         node = choose(name, copies, permitted, preferred)
         if silent := [other for other in permitted if other not in copies]:
             self._say(f"warning: cannot ask {', '.join(silent)} for data of service {name}")
         missing = [s for s in data if s.startswith("/") and s not in copies.get(node, data)]
         if not node or missing:
-            reason = f"{missing[0]} does not exist on {node}" if node else "no node can run it"
+            reason = (
+                f"{missing[0]} has to be created on a node first" if node else "no node can run it"
+            )
             self._say(f"warning: service {name} gets no home yet and can move, because {reason}")
             return ""
         return node

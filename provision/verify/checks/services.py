@@ -26,7 +26,8 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         tasks = _tasks(view, manager, service["ID"])
         if (spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition", "any") != "any":
             running += sum(task["Status"]["State"] == "complete" for task in tasks)
-        if homes.has_home(spec) and spec["Name"] in homes.Homes.read(view).waiting(view):
+        ties = set(filter(homes.is_constraint, homes.constraints(spec)))
+        if ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))):
             continue  # The check of the data says more.
         if running < desired:
             problem = f"runs {running} of {desired} replicas"

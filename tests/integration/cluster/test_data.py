@@ -15,6 +15,7 @@ from tests import database
 from tests.data_keepers import writer_node
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.cluster.existing.servers import SMALL, command_line
+from tests.integration.cluster.networks.lab import network_lab
 from tests.waiting import eventually
 
 pytestmark = [
@@ -185,7 +186,7 @@ def test_a_drain_names_the_service_and_a_killed_move_continues(shop, customer):
     shop("node activate 2")
     customer.check()
     shop.kill("node drain 2 --move-data", lambda: shop.on(1, "docker volume ls -qf name=shop_rows"))
-    assert "a move of data is not finished" in shop("status", expect=None)
+    assert "a move or restore of data is not finished" in shop("status", expect=None)
     shop("node drain 2 --move-data")
     assert customer.check() == shop.node(1)
     shop("node activate 2")
@@ -270,7 +271,10 @@ def test_a_killed_rebuild_brings_everything_back(shop, customer):
 
 
 def test_a_later_mount_is_saved_and_a_pruned_volume_starts_nothing(shop):
-    shop.deploy("memo", notes("text:/text", placement={"constraints": ["node.role==worker"]}))
+    document = notes("text:/text", placement={"constraints": ["node.role==worker"]})
+    document["services"]["reader"] = notes("text:/text:ro")["services"]["app"]
+    shop.deploy("memo", document)
+    assert "provision.home.memo_app" in shop.on(1, "docker service inspect memo_reader")
     shop.on(1, "docker service update -q --mount-add src=later,dst=/later memo_app")
     assert "save later, memo_text" in shop("cluster backup --check")
     shop("node drain 2 --no-wait")
@@ -293,3 +297,19 @@ def test_a_whole_cluster_survives_the_removal_of_its_containers(shop, customer):
     shop("up")
     assert "notes_app waits for its data" in shop("bootstrap")  # The folder was in the container.
     assert customer.check() == shop.node(1)
+
+
+def test_a_backup_is_rebuilt_on_a_server_under_another_name(shop, customer, tmp_path_factory):
+    shop("cluster home notes_app --empty --yes")
+    saved = set(customer.acknowledged)
+    shop("cluster backup")
+    backup = json.loads(shop("cluster backups --json"))[-1]["id"]
+    copy = Shop(shop.folder, f"{shop.cluster}-copy")
+    with network_lab(tmp_path_factory.mktemp("servers")) as lab:
+        server = lab.servers[0]
+        copy(f"cluster restore --yes --backup {backup} root@{server.address}")
+        client = database.Customer(lambda: {server.name: server.address})
+        client.acknowledged = saved
+        with client:
+            assert client.check() == server.name
+        copy.wait_until_healthy()

@@ -51,7 +51,8 @@ def command(
     monkeypatch.chdir(tmp_path)
 
     def output_of(work: Callable[..., Any], name: str, *options: str) -> str:
-        monkeypatch.setattr(f"provision.cluster.{name}.{name}", work)
+        module = name if name == "up" else f"commands.{name}"
+        monkeypatch.setattr(f"provision.cluster.{module}.{name}", work)
         run([name, *options])
         text = "".join(capsys.readouterr())
         if not {"-v", "--json"} & set(options):
