@@ -301,6 +301,7 @@ def test_a_whole_cluster_survives_the_removal_of_its_containers(shop, customer):
 
 def test_a_backup_is_rebuilt_on_a_server_under_another_name(shop, customer, tmp_path_factory):
     shop("cluster home notes_app --empty --yes")
+    shop.on(1, f"echo again > {VOLUMES}/notes_text/_data/file")  # The dump command reads it.
     saved = set(customer.acknowledged)
     shop("cluster backup")
     backup = json.loads(shop("cluster backups --json"))[-1]["id"]

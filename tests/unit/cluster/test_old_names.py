@@ -1,16 +1,17 @@
 """Programs for earlier releases work with shapes."""
 
-from provision.cluster.cluster import Cluster
 from provision.cluster.shape import Shape
+
+from provision.cluster.cluster import Cluster
 from provision.machines.registry import get_driver
 from provision.machines.store import ClusterStore
 
 
 def test_a_shape_is_declared_planned_and_opened(tmp_path, capsys):
+    from provision.cluster.plan import plan_of
     from provision.cluster.releases import declare, with_release
 
     from provision.cluster.cluster import declared_shape
-    from provision.cluster.plan import plan_of
 
     store = ClusterStore(tmp_path, "lab")
     shape = declare({"nodes": 4}, declared_shape(None, {"nodes": 3}, "lab"), "lab")
