@@ -73,7 +73,7 @@ def rows(
         )
         repairs = sorted({_count_repeats(outcome.repair) or "none needed" for outcome in recovered})
         lost = sum(outcome.lost for outcome in group)
-        yield name, len(group), len(recovered), median, lost, ", ".join(repairs)
+        yield name, len(group), len(recovered), median, lost, "; or ".join(repairs)
 
 
 def _count_repeats(repair: str) -> str:
