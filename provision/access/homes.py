@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any, Self
 
+from provision.access import repairs
 from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.engine_api import Engine
@@ -177,19 +178,17 @@ class Home:
             return node == self.node and all(source in own for source in self.data)
         return all(source in own and self.token in own[source].tokens for source in self.data)
 
-    def finding(self, reason: str, way: str = "") -> Finding:
+    def finding(self, reason: str, *ways: repairs.Repair) -> Finding:
         """Return the finding that the service waits, with the ways out."""
-        ways = (
-            f"`provision cluster restore --service {self.service}` to restore a backup, or "
-            f"`provision cluster home {self.service} --empty` to start without the data"
+        choices = (
+            *ways,
+            repairs.provision("cluster restore --service", self.service, to="restore a backup"),
+            repairs.provision("cluster home", self.service, "--empty", to="start without the data"),
         )
         problem = f"waits for its data in {', '.join(self.data)} on {self.node or 'a lost node'}"
-        return Finding(
-            f"service {self.service}",
-            problem,
-            reason,
-            f"run {way}, {ways}" if way else f"run {ways}",
-        )
+        if repairs.BOOTSTRAP in ways:
+            return Finding(f"service {self.service}", problem, reason, repair=repairs.BOOTSTRAP)
+        return Finding(f"service {self.service}", problem, reason, choices=choices)
 
 
 @dataclass(frozen=True, slots=True)
@@ -259,22 +258,20 @@ class Homes:
         """Return why a service cannot run with its data, or None."""
         row = next((row for _, row in self.labeled(home.service)), None)
         if home.node in copies and not home.is_on(home.node, copies):
-            way = f"`provision cluster home {home.service}` to list other copies"
+            way = repairs.provision("cluster home", home.service, to="list other copies")
             return home.finding("that node no longer has it", way)
         if row is None and home.node not in (*copies, *dict(self.entries)):
             return home.finding("that node is not in the swarm")
         if row is None or row["Status"]["State"] == "down":
             if home.node in copies:
-                return home.finding(
-                    "that node is not ready for it", "`provision bootstrap` to let it return"
-                )
-            return home.finding("that node is down", "`provision up` to start the node")
+                return home.finding("that node is not ready for it", repairs.BOOTSTRAP)
+            return home.finding("that node is down", repairs.provision("up", to="start the node"))
         if row["Spec"]["Availability"] == "drain":
-            way = (
-                f"`provision node activate {home.node}` to let it run there, `provision cluster "
-                f"home {home.service} --move` to move it"
+            return home.finding(
+                "that node is drained",
+                repairs.provision("node activate", home.node, to="let it run there"),
+                repairs.provision("cluster home", home.service, "--move", to="move it"),
             )
-            return home.finding("that node is drained", way)
         return None
 
     def waiting(self, view: ClusterView) -> dict[str, Finding]:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access import repairs
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.errors import UsageError
 
@@ -76,7 +77,9 @@ def renamed(node: Node, host_name: str) -> Finding | None:
     hint = "run `provision up` to record it, if this is an existing server"
     if not re.fullmatch(r"[\d.]+|.*:.*", recorded):  # An address is no host name.
         hint += f", or `hostnamectl set-hostname {recorded}` on the node to change it back"
-    return Finding(node.name, f"has the host name {host_name}", hint=hint)
+    return Finding(
+        node.name, f"has the host name {host_name}", hint=hint, choices=(repairs.by_hand(hint),)
+    )
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, Protocol, Self
 
 from provision import deprecation
 from provision.access.consul_tokens import ConsulTokens
+from provision.access.repairs import Repair
 from provision.agent.engine_api import Body, Engine, Query, query_string
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -122,8 +123,12 @@ class Finding:
         node: the node at fault, or CLUSTER.
         problem: the rest of the sentence, beginning with a verb.
         reason: an error message or a detail, if there is one.
-        hint: the command or action that fixes it.
+        hint: the fix as text. The default describes ``repair`` or ``choices``.
         unreachable: whether the node cannot be reached at all.
+        repair: the command that fixes it, and needs no decision.
+        choices: what a person can do, if no such command exists.
+        is_final: whether it is certain that waiting does not help.
+        is_cause: whether other repairs fail until this is fixed.
     """
 
     node: str
@@ -131,6 +136,10 @@ class Finding:
     reason: str = ""
     hint: str = ""
     unreachable: bool = False
+    repair: Repair | None = None
+    choices: tuple[Repair, ...] = ()
+    is_final: bool = False
+    is_cause: bool = False
 
     @property
     def expected(self) -> str:
@@ -142,7 +151,10 @@ class Finding:
     def __str__(self) -> str:
         reason = " ".join(self.reason.split())  # tools print several lines
         sentence = f"{self.node} {self.problem}" + (f": {reason}" if reason else "")
-        return clean(f"{sentence}; {self.hint}" if self.hint else sentence)
+        hint = self.hint or (f"run `{self.repair.line}`" if self.repair else "")
+        if self.choices and not hint:
+            hint = f"you have to decide: {'; or '.join(map(str, self.choices))}"
+        return clean(f"{sentence}; {hint}" if hint else sentence)
 
 
 NO_CONSUL_LEADER = Finding(

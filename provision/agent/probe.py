@@ -159,6 +159,13 @@ def data(step: str, arguments: List[Any]) -> Any:
     return STEPS[step](*arguments)
 
 
+def health(step: str, arguments: List[Any]) -> Any:
+    """Examine or start Docker and Consul. See ``provision.agent.health``."""
+    from provision.agent.health import STEPS
+
+    return STEPS[step](*arguments)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
     for function in (
@@ -170,6 +177,7 @@ PROBES: Dict[str, Callable[..., Any]] = {
         restart,
         network,
         data,
+        health,
     )
 }
 

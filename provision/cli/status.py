@@ -92,6 +92,8 @@ def _show(status: Status, options: Settings) -> None:
     if repair := status.repair:
         steps([repair])
         return
+    if not status.healthy:
+        paragraph("no command repairs this without your decision; the failures name the choices")
     node = status.nodes[0].name
     commands = [
         (f"provision ssh {node}", "open a shell on a node"),
@@ -125,6 +127,7 @@ def _show_checks(status: Status, options: Settings) -> None:
     for check in status.checks:
         findings = [str(finding) for finding in check.findings]
         unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
+        unexplained += [str(f) for f in check.findings if f.is_cause and str(f) not in unexplained]
         visible_findings = findings if options.verbosity else grouping.condensed(unexplained)
         lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:
@@ -141,11 +144,14 @@ def _show_checks(status: Status, options: Settings) -> None:
 
 
 def _document(status: Status) -> dict[str, Any]:
+    from provision.verify import remedies
+
     return {
         "cluster": status.cluster.name,
         "driver": status.cluster.driver.name,
         "healthy": status.healthy,
         "repair": status.repair[0] if status.repair else None,
+        "findings": [remedies.document(status.cluster.name, *entry) for entry in status.findings],
         "warnings": list(status.warnings),
         "unfinished": [
             {"what": work.subject, "command": work.command} for work in status.unfinished

@@ -80,6 +80,7 @@ def command(
     from provision.cluster.commands.verify import verify
     from provision.cluster.sharing import origin as origins
     from provision.machines.store import ClusterStore
+    from provision.verify.results import findings_of
 
     common = settings(ctx)
     builtin = not no_builtin and not any("::" in str(path) for path in paths)
@@ -110,7 +111,12 @@ def command(
     click.secho(_summary(verdict.results), fg="red" if failed_checks else "green", bold=True)
     if failed_checks:
         origin = origins.read(ClusterStore(common.workspace, common.cluster))
-        if command := repair(report.relevant_nodes, failed_checks if builtin else (), origin):
+        if command := repair(
+            report.relevant_nodes,
+            failed_checks if builtin else (),
+            origin,
+            findings_of(verdict.results),
+        ):
             steps([command])
     return verdict.exit_code
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import traceback
+from collections.abc import Iterable, Sequence
 from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from provision.access.view import Finding
 from provision.errors import Location, Unreachable
 from provision.terminal import clean
 from provision.verify import failures
@@ -36,6 +38,22 @@ class CheckResult:
     outcome: str
     message: str
     seconds: float
+
+
+class Failure(CheckResult):
+    """A failure of a built-in check, with its findings."""
+
+    findings: Sequence[Finding]
+
+    def __init__(self, result: CheckResult, findings: Sequence[Finding]) -> None:
+        super().__init__(*astuple(result))
+        vars(self).update(findings=findings)
+
+
+def findings_of(results: Iterable[CheckResult]) -> list[tuple[str, Finding]]:
+    """Return the findings of the built-in checks, each with the name of its check."""
+    failures = (result for result in results if isinstance(result, Failure))
+    return [(f"{r.area}.{r.name}", finding) for r in failures for finding in r.findings]
 
 
 class OwnFailure(CheckResult):
@@ -91,7 +109,9 @@ def result_of_test(
     if report.outcome != "failed":
         return result
     if item.path.parent == SUITE:
-        return replace(result, message=_message(report, tracebacks))
+        result = replace(result, message=_message(report, tracebacks))
+        default = Finding(result.node or "the cluster", "fails the check", result.message)
+        return Failure(result, getattr(error, "findings", [default]))
     at, reason = failures.describe_test(item, report, error)
     if report.when == "teardown":
         reason += "\n  (in the teardown of a fixture)"

@@ -14,10 +14,11 @@ import pytest
 from provision.access.view import ClusterView, Finding
 from provision.errors import UsageError
 from provision.verify import plugin as fixtures
+from provision.verify import remedies
 from provision.verify.deprecated import Plan, proof
 from provision.verify.failures import shown_path
 from provision.verify.plugin import VerifyPlugin
-from provision.verify.results import SUITE, CheckResult
+from provision.verify.results import SUITE, CheckResult, findings_of
 from provision.verify.stops import Stops
 
 if TYPE_CHECKING:
@@ -229,6 +230,7 @@ def _write_json(file: Path, cluster: str, results: Sequence[CheckResult]) -> Non
         "passed": outcomes.count("passed"),
         "failed": outcomes.count("failed"),
         "checks": [asdict(result) for result in results],
+        "findings": [remedies.document(cluster, *entry) for entry in findings_of(results)],
         "proofs": [proof(result) for result in results],
     }
     file.write_text(json.dumps(document, indent=2) + "\n", encoding="utf-8")

@@ -173,6 +173,23 @@ class Watch:
                 )
 
 
+def has_ended_tasks(engine: Engine, service: Mapping[str, Any]) -> bool:
+    """Return whether a service that is meant to restart has a replica that Swarm does not."""
+    policy = service["Spec"]["TaskTemplate"].get("RestartPolicy") or {}
+    if _is_job(service) or not (
+        policy.get("Condition") == "on-failure" or policy.get("MaxAttempts")
+    ):
+        return False
+    tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
+    tasks.sort(key=lambda task: task["CreatedAt"])
+    latest = {task.get("Slot") or task.get("NodeID"): task for task in tasks}
+    return any(
+        task["DesiredState"] == "shutdown"
+        and task["Status"]["State"] in ("complete", "failed", "rejected")
+        for task in latest.values()
+    )
+
+
 def _update_state(service: Mapping[str, Any]) -> str:
     return str((service.get("UpdateStatus") or {}).get("State") or "")
 

@@ -20,6 +20,7 @@ from provision.cluster.act.phases import Phase, run_phases
 from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
+from provision.cluster.commands import first_aid
 from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.credentials import consul_tls
@@ -33,7 +34,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.planning.without_consul import refuse_dependent_settings
 from provision.cluster.project.project_file import FILE, ProjectFile
 from provision.cluster.survey import network_check
-from provision.cluster.swarm import restart, returning
+from provision.cluster.swarm import aftercare, recover, restart, returning
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -160,7 +161,10 @@ def bootstrap(
         ]
         if "swarm" in wanted and not check:
             steps += [
+                Step("check the overlay networks", partial(aftercare.mend_networks, operation)),
                 Step("give nodes their labels", partial(returning.welcome, operation)),
+                Step("start stopped services", partial(aftercare.revive_services, operation)),
+                Step("end a recovery", partial(recover.forget, operation)),
                 Step("end replacements and pins", partial(volume_copy.conclude, operation)),
             ]
         if not check:
@@ -198,6 +202,7 @@ def _form_all(
         if "consul" not in parts:
             context.consul_started.set()
         if not check:
+            _give_first_aid(context, operation, parts)
             port_restriction.apply(cluster, sessions, context.output.progress)
         if not context.skip_network_check:
             run_phases([Phase("Network", partial(check_network, parts=parts))], context)
@@ -210,6 +215,17 @@ def _form_all(
                 returning.remember_labels(operation)
                 trust_everywhere(operation)
         run_phases(phases(parts, parallel=parallel)[1:], context, dry_run=check)
+
+
+def _give_first_aid(context: BootstrapContext, operation: Operation, parts: Sequence[str]) -> None:
+    """Stop at the failures that the playbooks cannot repair either."""
+    troubles = first_aid.give(operation, "docker") if "swarm" in parts else []
+    troubles = [trouble for trouble in troubles if trouble.has_lost_state or not trouble.answers]
+    if "consul" in parts and not context.is_new:
+        others = first_aid.give(operation, "consul")
+        # The playbook starts stopped servers, whose quorum then lets the next run repair this one.
+        troubles += others if all(trouble.has_lost_state for trouble in others) else []
+    first_aid.refuse(operation, troubles)
 
 
 def _refuse_other_declaration(cluster: Cluster) -> None:

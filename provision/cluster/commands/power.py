@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -13,25 +13,31 @@ from provision.cluster import ownership, servers
 from provision.cluster.act.creation import on_each_machine, raise_failures
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands import status
+from provision.cluster.commands import first_aid, status
+from provision.cluster.credentials import consul_tls
 from provision.cluster.gate.passage import Visit, change
 from provision.cluster.machine.lifecycle import protection, start_locked
 from provision.cluster.operation import Operation
 from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import outage, pins, returning
+from provision.cluster.swarm import aftercare, outage, pins, returning
 from provision.cluster.swarm.restart import unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState
 from provision.report.command_output import CommandOutput, PhaseOutput
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, services, swarm
+from provision.verify.checks import consul, consul_security, services, swarm
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
 
 START_TIMEOUT = 180.0
 """Seconds that each check may take to pass after the machines have started."""
+
+_CRASH_TIMEOUT = 30.0
+"""Seconds for which services may go on crashing once all replicas have run."""
+
+_BOOTSTRAP_HINT = "run `provision bootstrap` to configure these nodes, and let them join again"
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,6 +200,8 @@ def _wait_until_healthy(
 ) -> tuple[str, str] | None:
     """Wait for everything that is formed, and return the step that forms the rest."""
     cluster = operation.cluster
+    failed = [trouble for trouble in first_aid.give(operation, "docker") if trouble.reason]
+    first_aid.refuse(operation, failed, _BOOTSTRAP_HINT)
     rows = _wait_for_engines(operation, timeout)
     unformed = rows[0].unformed
     members = {
@@ -205,7 +213,7 @@ def _wait_until_healthy(
     has_swarm = bool(members) and "swarm" not in unformed
     has_consul = bool(members) and cluster.has_consul and "consul" not in unformed
 
-    def wait(checks: Sequence[Check]) -> None:
+    def wait(checks: Sequence[Check], timeout: float = timeout) -> None:
         for check in checks:
             output.progress("", f"waiting: {check.description}")
             view = operation.view
@@ -217,11 +225,15 @@ def _wait_until_healthy(
         unlock_and_repair(operation)
         wait([*swarm.CHECKS, outage.TASKS_ARE_CURRENT])
     if has_consul:
+        _start_consul(operation, members)
         wait(consul.checks(cluster.consul))
     if has_swarm:
+        aftercare.mend_networks(operation)
         returning.label_homes(operation)
+        aftercare.revive_services(operation)
         pins.release(operation, timeout)
         wait([services.replicas])
+        wait([services.restarts], min(timeout, _CRASH_TIMEOUT))
     parts = {"Consul": has_consul, "swarm": has_swarm, "services": has_swarm}
     output.result = ", ".join(part for part in parts if parts[part]) or "nothing is formed yet"
     if not unformed and len(members) == len(rows):
@@ -230,6 +242,17 @@ def _wait_until_healthy(
         return None
     rows = status.ask_nodes(operation.view, status.node_rows(cluster))
     return status.repair(rows, ()) or ("provision bootstrap", "let all nodes join the cluster")
+
+
+def _start_consul(operation: Operation, members: Collection[str]) -> None:
+    """Mend Consul's files, and renew certificates that have run out while the cluster was off."""
+    troubles = first_aid.give(operation, "consul", members)
+    first_aid.refuse(operation, [t for t in troubles if t.node.name in members], _BOOTSTRAP_HINT)
+    view = operation.view
+    checks = (consul_security.https, consul_security.authority) if view.consul else ()
+    if any(finding.is_final for check in checks for finding in check.findings(view)):
+        consul_tls.ensure(operation.cluster)
+        operation.play("consul", limit=sorted(members))
 
 
 def _wait_for_engines(operation: Operation, timeout: float) -> list[status.NodeStatus]:
@@ -254,6 +277,8 @@ def _is_engine_due(row: status.NodeStatus) -> bool:
 
 def _unhealthy(findings: Sequence[Finding], timeout: float) -> MachineError:
     lines = "".join(f"\n  {finding}" for finding in findings)
+    if all(finding.is_final for finding in findings):
+        return MachineError(f"the machines have started, but the cluster is not healthy:{lines}")
     return MachineError(
         f"the machines have started, but the cluster is not healthy after {timeout:g} s:{lines}",
         hint="run `provision status` for details, or `provision start` to wait again",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+import shlex
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -13,22 +14,35 @@ from pathlib import Path
 from typing import Any
 
 from provision import grouping
+from provision.access import repairs
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data.restic import LastBackup
-from provision.cluster.gate.unfinished import REBUILD, Work
+from provision.cluster.gate.unfinished import REBUILD, RECOVERY, Work
 from provision.cluster.gate.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing.origin import Origin
 from provision.cluster.survey import versions
+from provision.cluster.survey.logins import refused_logins
 from provision.cluster.survey.node_faults import MISSING, SILENT, Explanations, Fault, NodeStatus
 from provision.terminal import clean
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
-from provision.verify.checks import consul, consul_api, network, overlay, published, services, swarm
+from provision.verify import remedies
+from provision.verify.checks import (
+    consul,
+    consul_api,
+    consul_security,
+    network,
+    network_agents,
+    programs,
+    published,
+    services,
+    swarm,
+)
 from provision.verify.checks import tls as tls_checks
 from provision.verify.checks import versions as version_checks
 from provision.verify.checks.base import Check
@@ -49,20 +63,22 @@ CHECKS_AT_ONCE = 8
 
 
 def repair(
-    nodes: Sequence[NodeStatus], failed: Collection[str], origin: Origin | None = None
+    nodes: Sequence[NodeStatus],
+    failed: Collection[str],
+    origin: Origin | None = None,
+    findings: Sequence[tuple[str, Finding]] = (),
 ) -> tuple[str, str] | None:
     """Return the command that repairs a cluster, and its purpose; None if no command can.
 
     With several problems, this is the command for the one that has to be repaired first.
-    ``bootstrap`` starts stopped services and joins nodes again. No command repairs a full disk, a
-    wrong clock, an overdue certificate renewal, mixed versions, blocked overlay traffic, or users'
-    own services.
 
     Parameters:
         failed: the names of the failed checks, such as ``swarm.nodes``.
         origin: the source of an imported cluster, which only its home can repair.
+        findings: the findings of these checks, each with its check's name.
     """
-    step = _repair_at_home(nodes, failed)
+    findings = findings or [(name, Finding("", "")) for name in failed]
+    step = _repair_at_home(nodes, failed, [remedies.completed(*entry) for entry in findings])
     if step is None or origin is None:
         return step
     purpose = (
@@ -72,7 +88,9 @@ def repair(
     return "provision cluster import FILE", purpose
 
 
-def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tuple[str, str] | None:
+def _repair_at_home(
+    nodes: Sequence[NodeStatus], failed: Collection[str], findings: Sequence[Finding]
+) -> tuple[str, str] | None:
     def names(selected: Iterable[NodeStatus]) -> str:
         return grouping.names(node.name for node in selected)
 
@@ -80,6 +98,9 @@ def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tup
         return "provision start", f"start {names(nodes)}, and wait until the cluster works"
     if stopped := names(node for node in nodes if node.state != "running"):
         return "provision up", f"start or create {stopped}, and install what is missing"
+    first = remedies.first(findings)
+    if first is None and any(finding.is_cause for finding in findings):
+        return None
     if silent := names(node for node in nodes if node.problem):
         return "provision up", f"connect to {silent} over SSH, or show why that fails"
     if incomplete := names(node for node in nodes if MISSING in (node.docker, node.consul)):
@@ -95,24 +116,7 @@ def _repair_at_home(nodes: Sequence[NodeStatus], failed: Collection[str]) -> tup
         return "provision bootstrap", "form the Consul cluster and the swarm"
     if new := names(node for node in nodes if node.is_new):
         return "provision bootstrap", f"let {new} join the cluster"
-    if any(_is_repairable(name) for name in failed):
-        return "provision bootstrap", "start services, and let nodes join again"
-    return None
-
-
-def _is_repairable(check: str) -> bool:
-    unrepairable_checks = [
-        check.name
-        for check in (
-            *services.CHECKS,
-            *overlay.CHECKS,
-            *network.CHECKS,
-            *version_checks.CHECKS,
-            published.ports,
-            tls_checks.renewal,
-        )
-    ]
-    return check.startswith(("docker.", "consul.", "swarm.")) and check not in unrepairable_checks
+    return (first.line, first.purpose) if first else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,10 +156,35 @@ class Status:
     @property
     def repair(self) -> tuple[str, str] | None:
         """Return the command that repairs the cluster and its purpose; None if there is none."""
-        if REBUILD in self.unfinished:
-            return REBUILD.command, f"continue {REBUILD.subject}"
-        failed = {check.name for check in self.checks if check.findings}
-        return repair(self.nodes, failed, self.origin)
+        for work in (REBUILD, RECOVERY):
+            if work in self.unfinished and (work is REBUILD or not self.healthy):
+                return work.command, f"continue {work.subject}"
+        findings = [(check.name, finding) for check in self.checks for finding in check.findings]
+        return repair(self.nodes, {name for name, _ in findings}, self.origin, findings)
+
+    @property
+    def findings(self) -> list[tuple[str, Finding]]:
+        """Return each finding with its check's name, but none that a node's fault explains."""
+        explanations, step = Explanations(self.nodes), self.repair
+        first = repairs.Repair(tuple(shlex.split(step[0])), step[1]) if step else None
+        causes = tuple(
+            way for check in self.checks for f in check.findings if f.is_cause for way in f.choices
+        )
+        faults = [
+            (
+                "machine.state",
+                Finding(fault.node, fault.problem, repair=first, choices=() if first else causes),
+            )
+            for node in self.nodes
+            for fault in node.faults
+        ]
+        return faults + [
+            (check.name, finding)
+            for check in self.checks
+            for finding in check.findings
+            if finding.is_cause
+            or explanations.unexplained(check.name.partition(".")[0], [str(finding)])
+        ]
 
 
 def node_rows(cluster: Cluster) -> list[NodeStatus]:
@@ -194,12 +223,19 @@ def status(workspace: Path, name: str) -> Status:
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
         )
         if any_running:
-            consul_checks = (*consul.checks(view.consul), catalog, version_checks.consul)
+            consul_checks = (
+                *consul.checks(view.consul),
+                catalog,
+                consul_security.authority,
+                version_checks.consul,
+            )
             all_checks = (
+                *programs.CHECKS,
                 *tls_checks.CHECKS,
                 version_checks.docker,
                 *(consul_checks if view.has_consul else ()),
                 *swarm.CHECKS,
+                *network_agents.CHECKS,
                 *services.CHECKS,
             )
             listing = pool.submit(_list_services, view)
@@ -207,13 +243,17 @@ def status(workspace: Path, name: str) -> Status:
             rows = ask_nodes(view, rows)
             listed_services, port_checks = listing.result()
             checks = _without_unformed([*results, *port_checks], rows[0].unformed)
-            needs_repair = any(check.findings and _is_repairable(check.name) for check in checks)
+            needs_repair = any(
+                check.findings and remedies.is_repairable(check.name) for check in checks
+            )
             declared = replace(view, variables=partial(declared_variables, cluster))
             if needs_repair and (causes := network.find_blocked(declared)):
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
         unfinished = work.result()
     rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
+    if not origins.read(cluster.store) and (refused := list(refused_logins(cluster, rows))):
+        checks = [CheckStatus("machine.login", "every node accepts the login", refused), *checks]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
     origin, warnings = origins.read(cluster.store), versions.warnings(cluster)

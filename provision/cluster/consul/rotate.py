@@ -14,7 +14,7 @@ from provision.cluster.credentials import certificates as x509
 from provision.cluster.credentials import consul_tls
 from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
 from provision.errors import MachineError, UsageError
-from provision.verify.checks import consul, consul_api
+from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts
 
 Result = TypeVar("Result")
@@ -80,6 +80,10 @@ def certs(operation: ConsulOperation, *, authority: bool = False) -> None:
     cluster = operation.cluster
     if cluster.consul is None:
         raise UsageError("this cluster's Consul has no TLS, so there are no certificates")
+    expiring = (consul_security.https, consul_security.authority)
+    if any(finding.is_final for check in expiring for finding in check.findings(operation.view)):
+        consul_tls.ensure(cluster)  # Consul cannot be healthy with these certificates.
+        operation.play("consul")
     operation.require(consul.checks(cluster.consul))
     store, files = cluster.store, consul_tls.files_of(cluster.store)
     if not authority:

@@ -17,8 +17,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-AUTHORITY_DAYS = 3650
-LEAF_DAYS = 365
+# Only the controller has the authorities' keys, so nodes cannot renew their certificates. These
+# therefore outlast a machine, and rotating the authority revokes them.
+AUTHORITY_DAYS = 7300
+LEAF_DAYS = 3650
 
 # Certificates are backdated, because the clocks of machines differ.
 _CLOCK_SKEW_MARGIN = timedelta(hours=1)
@@ -98,9 +100,9 @@ def new_peer(authority: Pair, names: Iterable[str]) -> Pair:
     return _server(authority, names, usages)
 
 
-def new_client(authority: Pair, name: str) -> Pair:
-    """Issue a certificate for a client."""
-    return _leaf(authority, name, [ExtendedKeyUsageOID.CLIENT_AUTH], None)
+def new_client(authority: Pair, name: str, days: int | None = None) -> Pair:
+    """Issue a certificate for a client. ``days`` can shorten its lifetime."""
+    return _leaf(authority, name, [ExtendedKeyUsageOID.CLIENT_AUTH], None, days)
 
 
 def _server(
@@ -116,13 +118,16 @@ def _leaf(
     subject: str,
     purposes: Sequence[x509.ObjectIdentifier],
     alternatives: x509.SubjectAlternativeName | None,
+    days: int | None = None,
 ) -> Pair:
     issuer = _load(authority.certificate)
     signer = serialization.load_pem_private_key(authority.key.encode(), password=None)
     assert isinstance(signer, ec.EllipticCurvePrivateKey)
     key = ec.generate_private_key(ec.SECP256R1())
     builder = (
-        _builder(_name(subject), issuer.subject, key.public_key(), LEAF_DAYS)
+        _builder(
+            _name(subject), issuer.subject, key.public_key(), min(days or LEAF_DAYS, LEAF_DAYS)
+        )
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(purposes), critical=False)

@@ -78,8 +78,8 @@ def issue(
 ) -> Sequence[str]:
     """Issue certificates as ``ensure`` does, for any servers with these names and addresses.
 
-    This never replaces the authority, because nodes must trust a new one before it is used.
-    Use ``rotate`` to replace it.
+    This replaces only an expired authority, because nodes must trust a new one before it is used.
+    Use ``rotate`` to replace a valid one.
 
     Parameters:
         write: writes a file that only its owner can read.
@@ -87,7 +87,7 @@ def issue(
     """
     refuse_lost_key(files, "restore the key, because the nodes do not trust another authority")
     authority = files.read(files.authority)
-    if authority is None:
+    if authority is None or authority.days_left() <= 0:
         authority = certificates.new_authority(name)
         files.write(write, files.authority, authority)
     client = files.read(files.client)

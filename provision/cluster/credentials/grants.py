@@ -178,7 +178,7 @@ class Grants:
             pair = _read(*certificate)
             if pair.days_left() >= RENEW_BEFORE and pair.issued_by(_read(*authority)):
                 return
-        pair = certificates.new_client(_read(*authority), name)
+        pair = certificates.new_client(_read(*authority), name, days=365)
         self._store.write_file(certificate[1], pair.key)
         self._store.write_file(certificate[0], pair.certificate)
 

@@ -12,7 +12,7 @@ from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import outage, restart, returning
+from provision.cluster.swarm import outage, recover, restart, returning
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.upgrade import UPGRADE_LABEL
 from provision.errors import UsageError
@@ -46,7 +46,10 @@ REBUILDING = "rebuilding"
 
 REBUILD = Work("the rebuild from a backup", "cluster restore")
 
+RECOVERY = Work("the recovery of the swarm", "recover swarm")
+
 _MARKERS = {
+    recover.RECORD: RECOVERY,
     "reclaiming": Work("reclaiming the cluster", "cluster reclaim"),
     "restoring": Work("the restore of the swarm", "swarm restore FILE"),
     "first-bootstrap": Work("the first bootstrap", "bootstrap"),

@@ -14,6 +14,7 @@ from provision.cluster.credentials import consul_tls
 from provision.cluster.inventories.roles import refuse_demotion, refuse_promotion
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
+from provision.cluster.swarm import aftercare
 from provision.cluster.swarm import departure as swarm_departure
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, swarm
@@ -89,6 +90,8 @@ def converge(operation: Operation, parts: list[str]) -> None:
     for part in parts:
         operation.play(part)
         operation.settle(consul.checks(operation.view.consul) if part == "consul" else swarm.CHECKS)
+    if "swarm" in parts:
+        aftercare.mend_networks(operation)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,10 @@ https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,7 +16,7 @@ from pathlib import Path
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, NoAnswer, Node
-from provision.cluster.operation import SwarmOperation
+from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup, returning
 from provision.cluster.swarm.data_homes import pin_to_data
@@ -29,6 +31,9 @@ from provision.cluster.swarm.state import (
 )
 from provision.errors import MachineError, UsageError
 from provision.waiting import attempts
+
+RECORD = "recovering.json"
+"""The file in the cluster's directory that describes an unfinished recovery."""
 
 STEP_DOWN_TIMEOUT = 30.0
 """Seconds to wait for a leader without a majority to step down. Raft checks this every 10 s."""
@@ -55,11 +60,13 @@ class Loss:
         kept: the copy of the state with which the swarm continues.
         dropped: the copies of other managers, which are discarded.
         lost: managers without a usable copy, each with the reason.
+        is_begun: whether an interrupted recovery has already made ``kept`` the only manager.
     """
 
     kept: Copy
     dropped: Sequence[Copy]
     lost: Sequence[tuple[Node, str]]
+    is_begun: bool = False
 
     def lines(self) -> list[str]:
         """Return the summary that is shown before the confirmation prompt."""
@@ -93,7 +100,12 @@ def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
         UsageError: there is a quorum, no manager has the state, or a manager is locked.
         MachineError: the remaining managers belong to different swarms.
     """
-    if manager := _manager_with_leader(operation):
+    begun = _begun(operation)
+    manager = None if begun else _manager_with_leader(operation)
+    if begun := begun or _begun(operation):  # The election may have ended in the meantime.
+        node = begun
+    elif manager:
+        forget(operation)  # The quorum returned before an interrupted run had changed anything.
         raise UsageError(
             f"the swarm has a quorum, because {manager.name} is connected to a leader",
             hint="run `provision bootstrap swarm` to repair the other managers",
@@ -124,7 +136,26 @@ def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
                 hint=f"use one of: {', '.join(copies_by_name)}",
             )
         kept_copy = copies_by_name[node.name]
-    return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost)
+    return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost, bool(begun))
+
+
+def _record(operation: Operation) -> Path:
+    return operation.cluster.store.directory / RECORD
+
+
+def forget(operation: Operation) -> None:
+    """Note that no recovery is unfinished."""
+    _record(operation).unlink(missing_ok=True)
+
+
+def _begun(operation: SwarmOperation) -> Node | None:
+    """Return the node that an interrupted recovery has made the only manager."""
+    with suppress(FileNotFoundError, NoAnswer, UsageError):
+        name = json.loads(_record(operation).read_bytes())["node"]
+        node = operation.cluster.node(name)
+        if [entry.name for entry in members(operation.view, node) if entry.manager] == [node.name]:
+            return node
+    return None
 
 
 def recover(operation: SwarmOperation, loss: Loss) -> Path:
@@ -137,13 +168,19 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         MachineError: the manager does not become the leader.
     """
     node = loss.kept.node
-    file = backup.new_file(operation.cluster)
-    # Docker can keep running: without a quorum, only elections are written to the Raft log.
-    backup.save(operation, file, node=node, running=True)
+    if loss.is_begun:
+        record = json.loads(_record(operation).read_bytes())
+        file, moment = Path(record["backup"]), datetime.fromisoformat(record["time"])
+    else:
+        file, moment = backup.new_file(operation.cluster), datetime.now(UTC)
+        # Docker can keep running: without a quorum, only elections are written to the Raft log.
+        backup.save(operation, file, node=node, running=True)
     operation.progress(f"the previous state is saved in {file}")
     survey = look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
-    moment = datetime.now(UTC)
-    force_new_cluster(operation, node)
+    if not loss.is_begun:
+        record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
+        operation.cluster.store.write_file(_record(operation), json.dumps(record))
+        force_new_cluster(operation, node)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     pin_to_data(operation, node, survey, moment)
     dropped_ids = {copy.identity.node for copy in loss.dropped}
@@ -159,6 +196,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         leave(operation, copy.node, loss.kept.identity.swarm)
     if names := remove_members(operation, node, is_discarded):
         operation.progress(f"removed from the swarm: {', '.join(names)}")
+    forget(operation)
     return file
 
 

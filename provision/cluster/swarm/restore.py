@@ -22,7 +22,7 @@ from provision.agent.engine_api import segment
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import backup, hold, pins, returning
+from provision.cluster.swarm import aftercare, backup, hold, pins, returning
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.recover import force_new_cluster, has_leader, remove_members
@@ -134,6 +134,7 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
     operation.play("swarm")
     operation.settle()
     operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
+    aftercare.mend_networks(operation)
     returning.welcome(operation)
     pins.release(operation)
     _marker_file(operation).unlink(missing_ok=True)

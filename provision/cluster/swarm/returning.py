@@ -20,6 +20,7 @@ from provision.access.homes import (
 )
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
+from provision.agent.engine_api import Engine
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.homes import record, set_labels, update
 from provision.terminal import clean
@@ -126,12 +127,17 @@ def _revive(homes: Homes, service: str) -> None:
         and last["DesiredState"] == "shutdown"
         and "constraints" in last["Status"].get("Err", "")
     ):
+        replace_tasks(homes.engine, service)
 
-        def forced(spec: dict[str, Any]) -> dict[str, Any]:
-            spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
-            return spec
 
-        update(homes.engine, "services", service, forced)
+def replace_tasks(engine: Engine, service: str) -> None:
+    """Do what `docker service update --force` does."""
+
+    def forced(spec: dict[str, Any]) -> dict[str, Any]:
+        spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+        return spec
+
+    update(engine, "services", service, forced)
 
 
 def warn_of_waiting(operation: Operation) -> bool:

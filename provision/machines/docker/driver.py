@@ -226,6 +226,12 @@ class DockerDriver:
         """Return the files of a machine, which need not run."""
         return ContainerDisk(self._get(cluster, name))
 
+    def refuses_root(self, name: str) -> bool:
+        """Return whether the SSH server of a running machine has root's login turned off."""
+        return "permitrootlogin no\n" in docker_boot.execute(
+            self._engine, name, ["/usr/sbin/sshd", "-T"]
+        )
+
     def has_disk(self, cluster: ClusterSpec, name: str) -> bool:
         """Return whether a machine's Docker data exists, even without the machine."""
         return volumes.exist(self._engine, cluster, name)

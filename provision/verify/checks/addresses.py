@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 
+from provision.access import repairs
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.survey.network import RULES, TABLE
@@ -53,7 +54,7 @@ def restriction(view: ClusterView) -> Iterator[Finding]:
                 node.name,
                 "does not restrict the cluster's ports",
                 f"its nftables table {TABLE} is missing",
-                "run `provision up`",
+                repair=repairs.UP,
             )
 
     yield from view.for_each(view.nodes, check_node)

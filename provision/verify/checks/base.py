@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from provision import deprecation
+from provision.access.repairs import Repair
 from provision.access.view import (
     CLUSTER,
     CONNECTION_REFUSED,
@@ -47,6 +48,7 @@ __all__ = [
     "NoAnswer",
     "Node",
     "Nodes",
+    "Repair",
     "check",
 ]
 
@@ -88,7 +90,7 @@ class Check:
         while True:
             check_began = time.monotonic()
             findings = self.findings(view)
-            if all(view.is_lasting(self.name, finding.node) for finding in findings):
+            if all(f.is_final or view.is_lasting(self.name, f.node) for f in findings):
                 return findings
             now = time.monotonic()
             # Pause at least as long as the check took, so that busy nodes can catch up.

@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from provision import grouping, hostport
+from provision.access import repairs
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import consul_api as api
@@ -51,7 +52,7 @@ def leader(view: ClusterView) -> Iterator[Finding]:
 
 
 _BOOTSTRAP_HINT = "run `provision bootstrap consul`"
-_ROTATE_HINT = "run `provision consul rotate gossip`"
+_ROTATE = repairs.provision("consul rotate gossip", to="give all nodes one new gossip key")
 
 
 @check(
@@ -104,7 +105,11 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
         elif actual[name] != address:
             yield Finding(name, f"is a raft peer at {actual[name]} instead of {address}")
     for name in sorted(actual.keys() - expected.keys()):
-        yield Finding(name, f"is a raft peer at {actual[name]}, but not in the inventory")
+        yield Finding(
+            name,
+            f"is a raft peer at {actual[name]}, but not in the inventory",
+            choices=_undeclared(name),
+        )
     leaders = [server["Node"] for server in servers if server.get("Leader")]
     if len(leaders) != 1:
         number = "several raft leaders" if leaders else "no raft leader"
@@ -136,7 +141,18 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
             yield Finding(other.name, problem)
     declared_names = {other.name for other in view.nodes}
     for unknown in sorted({row["Name"] for row in rows} - declared_names - left):
-        yield Finding(unknown, "is a Consul member, but not in the inventory")
+        yield Finding(
+            unknown, "is a Consul member, but not in the inventory", choices=_undeclared(unknown)
+        )
+
+
+def _undeclared(name: str) -> tuple[repairs.Repair, ...]:
+    return (
+        repairs.by_hand("add it to the cluster with `provision up USER@HOST`"),
+        repairs.provision(
+            "consul --management force-leave -prune --", name, to="forget it once it is off"
+        ),
+    )
 
 
 ALIVE, _LEFT = 1, 3  # serf.MemberStatus
@@ -228,7 +244,7 @@ def _encryption(view: ClusterView, node: Node) -> Iterator[Finding]:
         elif counts != [size]:
             key_counts = ", ".join(f"one on {count} nodes" for count in counts)
             yield Finding(
-                CLUSTER, f"has {len(counts)} gossip keys instead of one", key_counts, _ROTATE_HINT
+                CLUSTER, f"has {len(counts)} gossip keys instead of one", key_counts, repair=_ROTATE
             )
 
 

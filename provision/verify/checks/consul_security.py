@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from provision.access import repairs
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.machines.driver import CONSUL_PORT
 from provision.verify.checks import consul_api as api
@@ -11,6 +12,8 @@ from provision.verify.checks.base import Check, check
 from provision.verify.checks.tls import WARN_DAYS, connect, expiry
 
 RPC_PORT = 8300
+
+_RENEW = repairs.provision("consul rotate certs", to="renew Consul's certificates")
 
 
 @check("consul.plain_rpc", "servers refuse connections from other agents without TLS")
@@ -40,10 +43,26 @@ def https(view: ClusterView) -> Iterator[Finding]:
             problem = f"does not serve Consul's API over HTTPS on port {CONSUL_PORT}"
             yield Finding(node.name, problem, str(port.get("error", "")), _ENABLE_TLS_HINT)
         if days is not None and days < WARN_DAYS:
-            hint = "run `provision consul rotate certs`"
-            yield Finding(node.name, f"has a Consul certificate that {expiry(days)}", hint=hint)
+            problem = f"has a Consul certificate that {expiry(days)}"
+            yield Finding(node.name, problem, repair=_RENEW, is_final=True)
 
     yield from view.for_each(view.servers, check)
+
+
+@check("consul.authority", f"Consul's certificate authority is valid for {WARN_DAYS} more days")
+def authority(view: ClusterView) -> Iterator[Finding]:
+    def check(node: Node) -> Iterator[Finding]:
+        days, _ = view.probe(
+            node, "validity", "/etc/consul.d/tls/ca.pem", action="read Consul's CA"
+        )
+        if days < WARN_DAYS:
+            rotate = repairs.provision("consul rotate certs --authority", to="replace Consul's CA")
+            problem = f"trusts a Consul authority that {expiry(days)}"
+            yield Finding(
+                node.name, problem, repair=rotate if days > 0 else repairs.BOOTSTRAP, is_final=True
+            )
+
+    yield from view.for_each(view.servers if view.consul else (), check)
 
 
 _ENABLE_TLS_HINT = "run `provision bootstrap consul` to turn on TLS"

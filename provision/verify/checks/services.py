@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections import Counter
+import re
+from collections import Counter, defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
-from provision.access import homes
+from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, Node
 from provision.verify.checks.base import Check, check
+from provision.verify.checks.programs import ask
 from provision.verify.checks.swarm import LABEL
 
 
@@ -24,15 +27,82 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         if running >= desired or is_job or LABEL in (spec.get("Labels") or {}):
             continue
         tasks = _tasks(view, manager, service["ID"])
-        if (spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition", "any") != "any":
-            running += sum(task["Status"]["State"] == "complete" for task in tasks)
         ties = set(filter(homes.is_constraint, homes.constraints(spec)))
         if ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))):
             continue  # The check of the data says more.
-        if running < desired:
-            problem = f"runs {running} of {desired} replicas"
-            hint = f"run `provision docker service ps {spec['Name']}`"
-            yield Finding(f"service {spec['Name']}", problem, _reason(tasks), hint)
+        ended = task_history.ended(spec, tasks)
+        stopped = [task for task in ended if task_history.was_stopped(view, task)]
+        unfinished = [
+            task
+            for task in ended
+            if task in stopped
+            or task["Status"]["State"] != "complete"
+            or task_history.is_server(spec)
+        ]
+        running += len(ended) - len(unfinished)
+        if running >= desired:
+            continue
+        name = spec["Name"]
+        finding = Finding(
+            f"service {name}", f"runs {running} of {desired} replicas", _reason(tasks)
+        )
+        if unfinished:
+            yield _not_restarted(view, spec, finding, was_stopped=bool(stopped))
+        else:
+            listing = repairs.provision("docker service ps", name, to="see why, if this lasts")
+            yield replace(finding, hint=f"run `{listing.line}`", choices=(listing,))
+
+
+def _not_restarted(
+    view: ClusterView, spec: homes.Spec, finding: Finding, *, was_stopped: bool
+) -> Finding:
+    name = spec["Name"]
+    reason = "it exited with 0 when it was stopped" if was_stopped else finding.reason
+    finding = replace(
+        finding, reason=f"{reason}, and its restart policy does not replace it", is_final=True
+    )
+    start = repairs.provision(
+        "docker service update --force --no-resolve-image --detach", name, to="start it again"
+    )
+    is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in homes.constraints(spec))
+    is_tied |= homes.has_home(spec) or "provision.pinned" in (spec.get("Labels") or {})
+    if homes.data_of(spec) and homes.replicas(spec) and len(view.nodes) > 1 and not is_tied:
+        tie = repairs.provision("cluster home", name, to="tie it to its data first")
+        return replace(finding, choices=(tie, replace(start, purpose="start it on any node")))
+    if was_stopped and spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "on-failure":
+        return replace(finding, repair=start)
+    return replace(finding, choices=(_logs(name), start))
+
+
+def _logs(service: str) -> repairs.Repair:
+    return repairs.provision("docker service logs --tail 50", service, to="read its output")
+
+
+@check("swarm.restarts", "no service keeps crashing")
+def restarts(view: ClusterView) -> Iterator[Finding]:
+    engine = view.engine(answering_manager(view), "list the swarm's tasks")
+    tasks = defaultdict(list)
+    for task in engine.get("/tasks"):
+        tasks[task.get("ServiceID")].append(task)
+    suspects = {key for key, rows in tasks.items() if any(t["Status"].get("Err") for t in rows)}
+    if not suspects:
+        return
+    now = task_history.seconds(engine.get("/info")["SystemTime"])
+    for service in (row for row in engine.get("/services") if row["ID"] in suspects):
+        name = service["Spec"]["Name"]
+        for history in task_history.by_replica(tasks[service["ID"]]):
+            if not (failed := task_history.crashes(history, now)):
+                continue
+            node = task_history.node_of(view, failed[0])
+            if node and ask(view, node, "engine_start") > task_history.seconds(
+                failed[0]["CreatedAt"]
+            ):
+                continue  # It ended with its node.
+            period = now - task_history.seconds(failed[-1]["CreatedAt"])
+            choices = _logs(name), repairs.by_hand("deploy a version that works")
+            problem = f"has crashed {len(failed)} times in {period:.0f} s"
+            yield Finding(f"service {name}", problem, failed[0]["Status"]["Err"], choices=choices)
+            break
 
 
 def _tasks(view: ClusterView, manager: Node, service: str) -> list[dict[str, Any]]:
@@ -73,8 +143,10 @@ def data(view: ClusterView) -> Iterator[Finding]:
             yield Finding(
                 f"service {name}",
                 f"uses {volume} on {node}, but has other data in it on {', '.join(others)}",
-                hint=f"run `provision cluster home {name}` to compare the copies and choose one",
+                choices=(
+                    repairs.provision("cluster home", name, to="compare the copies and choose one"),
+                ),
             )
 
 
-CHECKS: tuple[Check, ...] = (replicas, data)
+CHECKS: tuple[Check, ...] = (replicas, restarts, data)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
+from provision.access import repairs
 from provision.access.swarm import answering_manager, name_of_host, node_name, renamed, swarm_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
@@ -50,6 +51,9 @@ def active(view: ClusterView) -> Iterator[Finding]:
 
 
 _BOOTSTRAP_HINT = "run `provision bootstrap swarm`"
+_SEPARATE = repairs.by_hand(
+    "choose the swarm to keep, save what runs in the others, and let their nodes leave them"
+)
 _STATES: dict[str | None, tuple[str, str]] = {
     "inactive": ("is not in the swarm", _BOOTSTRAP_HINT),
     "pending": ("is still joining the swarm", "check whether it reaches port 2377 of the managers"),
@@ -78,7 +82,9 @@ def identity(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.nodes, check_node)
     if len(set(clusters.values())) > 1:
         reason = ", ".join(f"{name} is in {swarm}" for name, swarm in sorted(clusters.items()))
-        yield Finding(CLUSTER, "consists of several swarms", reason)
+        yield Finding(
+            CLUSTER, "consists of several swarms", reason, choices=(_SEPARATE,), is_cause=True
+        )
     rows_by_id = {row["ID"]: row for row in _nodes(view, answering_manager(view))}
     for name, node_id in node_ids.items():
         if node_id not in rows_by_id:
@@ -92,14 +98,20 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             yield finding
     entries = Counter(node_name(view.nodes, row) for row in rows_by_id.values())
     for name, count in entries.items():
-        if count > 1 and name not in misnamed:
+        if count > 1 and name and name not in misnamed:
             hint = f"{_BOOTSTRAP_HINT} to remove entries of lost nodes"
             yield Finding(name, f"has {count} entries in the swarm", hint=hint)
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
     for node_id in sorted(rows_by_id.keys() - set(node_ids.values())):
-        if (name := node_name(view.nodes, rows_by_id[node_id])) not in unidentified:
-            yield Finding(name, "is in the swarm, but not in the inventory")
+        if not (name := node_name(view.nodes, rows_by_id[node_id])):
+            yield Finding(f"member {node_id}", "has never finished its join", hint=_BOOTSTRAP_HINT)
+        elif name not in unidentified and name not in node_ids:
+            choices = (
+                repairs.by_hand("add it to the cluster with `provision up USER@HOST`"),
+                repairs.provision("docker node rm", node_id, to="forget it once it is down"),
+            )
+            yield Finding(name, "is in the swarm, but not in the inventory", choices=choices)
 
 
 @check("swarm.nodes", "every manager sees all nodes ready, all managers reachable, and one leader")
@@ -139,7 +151,11 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
         if {RESTART_LABEL, HOLD_LABEL} & set(row["Spec"].get("Labels") or ()):
             yield Finding(node.name, problem, "a restart of Docker is unfinished", _RESTART_HINT)
         else:
-            yield Finding(node.name, problem, hint=_AVAILABILITY_HINT)
+            choices = tuple(
+                repairs.provision("node", verb, node.name, to="declare that")
+                for verb in ("activate", "pause", "drain")
+            )
+            yield Finding(node.name, problem, hint=_AVAILABILITY_HINT, choices=choices)
     role = row["Spec"]["Role"]
     if role != node.swarm:
         yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT)
@@ -218,11 +234,15 @@ def network(view: ClusterView) -> Iterator[Finding]:
             subnet = ipaddress.ip_network(config["Subnet"])
             names = [node.name for node in view.nodes if _is_in(node.address, subnet)]
             if names:
+                hint = (
+                    _INGRESS_HINT if row.get("Ingress") else "create it again with another subnet"
+                )
                 yield Finding(
                     CLUSTER,
                     f"has a network '{name}' whose containers cannot reach {', '.join(names)}",
                     f"the addresses of these nodes are in its subnet {subnet}",
-                    _INGRESS_HINT if row.get("Ingress") else "create it again with another subnet",
+                    hint,
+                    choices=(repairs.by_hand(hint),),
                 )
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import Any
 
+from provision.access import repairs
 from provision.access.view import ClusterView, Finding, Node
 from provision.resources import resource
 from provision.verify.checks.base import Check, check
@@ -27,28 +28,37 @@ def tls(view: ClusterView) -> Iterator[Finding]:
 
 def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
     port = connect(view, node, ENGINE_PORT, "/_ping")
-    hint = f"run `provision machine regenerate-certs {node.name}`"
+    renew = repairs.provision(
+        "machine regenerate-certs --force", node.name, to="renew its certificate"
+    )
     if port.get("closed"):  # That is correct with another port, or with `docker_tls: false`.
         script = resource("playbooks", "roles", "docker", "files", "closed-ports").read_text()
         for number in view.output(node, "sh", "-c", script, action="list its ports").split():
             problem = f"does not listen on Docker's port {number}"
-            yield Finding(node.name, problem, hint="run `provision up`, which restarts its Docker")
+            yield Finding(
+                node.name,
+                problem,
+                hint="run `provision up`, which restarts its Docker",
+                repair=repairs.UP,
+            )
         return
     if error := port.get("error"):
-        yield Finding(node.name, f"does not use TLS on port {ENGINE_PORT}", str(error), hint)
+        yield Finding(
+            node.name, f"does not use TLS on port {ENGINE_PORT}", str(error), repair=renew
+        )
         return
     if port.get("open"):
         problem = f"gives root access to everyone who can connect to Docker's port {ENGINE_PORT}"
         reason = "it accepts clients without a certificate"
-        yield Finding(node.name, problem, reason, "run `provision up`")
+        yield Finding(node.name, problem, reason, repair=repairs.UP)
     days = port.get("days")
     if days is not None and days < WARN_DAYS:
-        yield Finding(node.name, f"has a Docker certificate that {expiry(days)}", hint=hint)
+        yield Finding(node.name, f"has a Docker certificate that {expiry(days)}", repair=renew)
     certified = [_canonical(str(name)) for name in port.get("names", ())]
     if days is not None and _canonical(node.address) not in certified:
         names = ", ".join(certified) or "no name"
         problem = f"has a Docker certificate for {names} instead of {node.address}"
-        yield Finding(node.name, problem, hint=hint)
+        yield Finding(node.name, problem, repair=renew)
 
 
 def _canonical(name: str) -> str:

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from provision import grouping
+from provision.access import repairs
 from provision.access.view import CLUSTER, ClusterView, Finding, Node
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import Check, check
@@ -37,8 +38,11 @@ def consul(view: ClusterView) -> Iterator[Finding]:
     versions = consul_versions(view)
     if len(set(versions.values())) > 1:
         newest = max(versions.values(), key=lambda text: [*map(int, re.findall(r"\d+", text))])
-        hint = f"run `provision consul upgrade --version {newest}`"
-        yield Finding(CLUSTER, "runs several versions of Consul", _summary(versions), hint)
+        upgrade = repairs.provision("consul upgrade --version", newest, to="upgrade the others")
+        hint = f"run `{upgrade.line}`"
+        yield Finding(
+            CLUSTER, "runs several versions of Consul", _summary(versions), hint, choices=(upgrade,)
+        )
 
 
 @check("docker.versions", "nodes with the same system run the same major version of Docker")
@@ -59,7 +63,13 @@ def docker(view: ClusterView) -> Iterator[Finding]:
                 "run `provision swarm upgrade`, and check that these nodes use the same package "
                 "source"
             )
-            yield Finding(CLUSTER, "runs several versions of Docker", _summary(versions), hint)
+            yield Finding(
+                CLUSTER,
+                "runs several versions of Docker",
+                _summary(versions),
+                hint,
+                choices=(repairs.provision("swarm upgrade", to="upgrade the others"),),
+            )
 
 
 def _summary(versions: Mapping[str, str]) -> str:

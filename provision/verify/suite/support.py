@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from provision.access import repairs
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
@@ -17,15 +18,26 @@ def expect_pass(check: Check, checks: ParallelChecks) -> None:
     fail_with(checks.findings(check))
 
 
-def fail_if(fault: bool, host: Any, problem: str, reason: str = "", hint: str = "") -> None:
+def fail_if(
+    fault: bool, host: Any, problem: str, reason: str = "", hint: str = "", **more: Any
+) -> None:
     """Fail with a finding about the host if there is a fault; see Finding."""
-    fail_with([Finding(host.backend.get_hostname(), problem, reason, hint)] if fault else [])
+    fail_with(
+        [Finding(host.backend.get_hostname(), problem, reason, hint, **more)] if fault else []
+    )
+
+
+def as_root(host: Any, *command: str, to: str) -> repairs.Repair:
+    """Return the repair that runs a program on the host."""
+    return repairs.on_node(host.backend.get_hostname(), *command, to=to)
 
 
 def fail_with(findings: Iterable[Finding]) -> None:
-    """Fail with findings, if there are any."""
-    if lines := [str(finding) for finding in findings]:
-        pytest.fail("\n".join(lines), pytrace=False)
+    """Fail with findings, if there are any. The test's result keeps them."""
+    if findings := list(findings):
+        failure = pytest.fail.Exception("\n".join(map(str, findings)), pytrace=False)
+        vars(failure).update(findings=findings)
+        raise failure
 
 
 def node_of(host: Any, cluster: ClusterView) -> Node:
@@ -41,8 +53,8 @@ def expect_service(host: Any, name: str) -> None:
     fail_if(not service.is_running, host, f"does not run the service {name}", hint=hint)
     # is_enabled is also true for a unit that is enabled only until the next boot.
     disabled = service.systemd_properties.get("UnitFileState") != "enabled"
-    hint = f"run `systemctl enable {name}` on the node"
-    fail_if(disabled, host, f"does not start the service {name} at boot", hint=hint)
+    enable = as_root(host, "systemctl", "enable", name, to=f"start {name} at boot")
+    fail_if(disabled, host, f"does not start the service {name} at boot", repair=enable)
 
 
 def listening(host: Any, port: int) -> list[str]:

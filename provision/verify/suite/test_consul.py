@@ -6,11 +6,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from provision.access.view import ClusterView
-from provision.verify.checks import consul, consul_catalog, versions
+from provision.verify.checks import consul, consul_catalog, consul_security, versions
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import (
+    as_root,
     expect_pass,
     expect_service,
     fail_if,
@@ -37,7 +38,13 @@ def test_secrets_are_private(host: Any) -> None:
     find_secrets = f"grep -lrE 'encrypt|PRIVATE KEY' {CONFIG_DIRECTORY}"
     files = host.check_output(f"{find_secrets} | xargs -r -I% find % -perm /o=rwx").strip()
     problem = "lets all its users read Consul's secrets"
-    fail_if(bool(files), host, problem, files, f"run `chmod o= {' '.join(files.split())}` on it")
+    fail_if(
+        bool(files),
+        host,
+        problem,
+        files,
+        repair=as_root(host, "chmod", "o=", *files.splitlines(), to="make them private"),
+    )
 
 
 def test_formed(cluster: ClusterView) -> None:
@@ -47,7 +54,12 @@ def test_formed(cluster: ClusterView) -> None:
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
     catalog_checks = (consul_catalog.catalog, consul_catalog.registration)
-    return (*consul.checks(view.consul), *catalog_checks, versions.consul)
+    return (
+        *consul.checks(view.consul),
+        *catalog_checks,
+        consul_security.authority,
+        versions.consul,
+    )
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

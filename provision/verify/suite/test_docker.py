@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from provision.access import repairs
 from provision.access.view import ClusterView
 from provision.verify.checks import tls, versions
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import (
+    as_root,
     engine_info,
     expect_pass,
     expect_service,
@@ -33,7 +35,13 @@ def test_socket_is_private(host: Any) -> None:
     fail_if(not socket.is_socket, host, "has no socket /var/run/docker.sock", hint=hint)
     problem = "gives all its users root access through /var/run/docker.sock"
     mode = socket.mode
-    fail_if(bool(mode & 0o007), host, problem, f"the socket has mode {mode:o}", hint)
+    fail_if(
+        bool(mode & 0o007),
+        host,
+        problem,
+        f"the socket has mode {mode:o}",
+        repair=as_root(host, "chmod", "o=", "/var/run/docker.sock", to="make it private"),
+    )
 
 
 def test_engine_is_not_on_the_network_without_tls(host: Any) -> None:
@@ -41,13 +49,18 @@ def test_engine_is_not_on_the_network_without_tls(host: Any) -> None:
     addresses = ", ".join(listening(host, 2375))
     problem = f"serves Docker without authentication on port 2375 of {addresses}"
     hint = "remove this address from `hosts` in /etc/docker/daemon.json and restart Docker"
-    fail_if(bool(addresses), host, problem, hint=hint)
+    fail_if(bool(addresses), host, problem, hint=hint, choices=(repairs.by_hand(hint),))
 
 
 def test_storage_driver_is_overlay(host: Any, cluster: ClusterView) -> None:
     driver = engine_info(host, cluster)["Driver"]
     problem = f"uses Docker's storage driver {driver} instead of overlay2"
-    fail_if(driver not in {"overlay2", "overlayfs"}, host, problem)
+    fail_if(
+        driver not in {"overlay2", "overlayfs"},
+        host,
+        problem,
+        hint="save its images, and give Docker a disk that supports overlay2",
+    )
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:

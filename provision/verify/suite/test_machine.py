@@ -11,7 +11,7 @@ import pytest
 from provision.access.swarm import renamed
 from provision.access.view import ClusterView
 from provision.terminal import clean
-from provision.verify.checks import network
+from provision.verify.checks import network, programs
 from provision.verify.checks.base import Check
 from provision.verify.parallel import ParallelChecks
 from provision.verify.suite.support import expect_pass, fail_if, fail_with, node_of
@@ -22,8 +22,7 @@ MAX_CLOCK_SKEW = 5.0
 A larger skew indicates a broken clock, even if Raft and TLS tolerate it.
 """
 
-MIN_FREE_MIB = 256
-"""Minimum free disk space in MiB for images, logs and Raft."""
+MIN_FREE_MIB = programs.MIN_FREE_MIB
 
 CLUSTER_UNITS = (
     *("certificate-expiry.", "consul.", "containerd.", "dnsmasq.", "docker.", "metrics-gate."),
@@ -75,20 +74,13 @@ def test_clock_agrees_with_this_machine(host: Any) -> None:
     fail_if(skew >= MAX_CLOCK_SKEW, host, problem, hint=hint)
 
 
-def test_has_free_disk(host: Any) -> None:
-    """Check the free space on the disks with the system, images, containers and Consul's data."""
-    folders = "/ $(readlink -f /var/lib/docker /var/lib/containerd /var/lib/consul)"
-    # df prints an error for folders that do not exist, and shows the others.
-    rows = host.run(f"df --output=avail,target -BM {folders}").stdout.splitlines()[1:]
-    for free, mount in (line.split(maxsplit=1) for line in rows):
-        free_mib = int(free.rstrip("M"))
-        hint = "run `docker system prune` on the node, or enlarge its disk"
-        problem = f"has only {free_mib} MiB of free space on {mount}"
-        fail_if(free_mib < MIN_FREE_MIB, host, problem, hint=hint)
+def test_has_free_disk(host: Any, cluster: ClusterView) -> None:
+    node = node_of(host, cluster)
+    fail_with(cluster.for_each([node], lambda node: programs.full_disks(cluster, node)))
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (network.ports,)
+    return (programs.started, network.ports)
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

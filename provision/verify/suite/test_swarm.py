@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from provision.access.view import ClusterView
-from provision.verify.checks import addresses, network, overlay, services, swarm
+from provision.verify.checks import addresses, network, network_agents, overlay, services, swarm
 from provision.verify.checks.base import Check
 from provision.verify.checks.formation import not_formed
 from provision.verify.parallel import ParallelChecks
@@ -18,7 +18,14 @@ def test_formed(cluster: ClusterView) -> None:
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:
-    return (*swarm.CHECKS, *addresses.CHECKS, *services.CHECKS, network.mtu, *overlay.CHECKS)
+    return (
+        *swarm.CHECKS,
+        *addresses.CHECKS,
+        *network_agents.CHECKS,
+        *services.CHECKS,
+        network.mtu,
+        *overlay.CHECKS,
+    )
 
 
 def test_cluster(check: Check, checks: ParallelChecks) -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
 from provision.access.view import Answer, ClusterView, Node
 from provision.cluster.survey.owner import FOUND, OWN, Mark
 from provision.verify.checks import addresses
+from provision.verify.suite import test_machine
 from tests.unit.fake_nodes import FakeNodes
 
 
@@ -37,3 +40,12 @@ def test_only_an_unintended_address_in_the_clusters_own_swarm_fails(
         variables=lambda node: {"swarm_advertise_address": variable},
     )
     assert [finding.problem for finding in addresses.advertised.findings(view)] == problems
+
+
+def test_a_node_without_its_cluster_address_fails():
+    host = Mock()
+    host.backend.get_hostname.return_value = "n1"
+    host.check_output.return_value = "2: eth0 inet 10.0.0.9/24"
+    view = ClusterView([Node("n1", "10.0.0.1", "manager", "server")], Mock())
+    with pytest.raises(pytest.fail.Exception, match=r"10\.0\.0\.1: it has 10\.0\.0\.9"):
+        test_machine.test_has_the_cluster_address(host, view)

@@ -79,7 +79,8 @@ def test_the_message_for_an_unreachable_node_is_the_reason(
 
 def test_every_check_of_an_unreachable_node_fails_with_the_reason(view: ClusterView) -> None:
     results = verify("c", view, areas=("machine",), settle=0).results
-    assert len(results) == sum(name.startswith("test_") for name in vars(test_machine))
+    tests = [name for name in vars(test_machine) if name.startswith("test_")]
+    assert len(results) == len(tests) - 1 + len(test_machine.cluster_checks(view))
     assert {(result.node, result.outcome) for result in results} == {
         ("n1", "failed"),
         ("", "failed"),

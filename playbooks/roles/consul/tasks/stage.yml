@@ -33,6 +33,15 @@
       ansible.builtin.import_tasks: certificates.yml
       when: consul_stage | int >= 1
 
+    # With expired certificates, there would be no leader for the restarts below.
+    - name: Let the running agent read its certificates  # noqa: command-instead-of-module
+      ansible.builtin.command: systemctl kill --kill-who=main --signal=HUP consul.service
+      changed_when: false
+      failed_when: false
+      when:
+        - consul_stages == [3] and (consul_prepared.stdout | from_json).started
+        - consul_copied_authority is changed or consul_copied_pair is changed or (consul_prepared.stdout | from_json).outdated
+
     - name: Configure Consul
       ansible.builtin.template:
         src: "{{ consul_templates }}/consul.hcl.j2"
@@ -50,6 +59,17 @@
     owner: root
     group: consul
     mode: "0640"
+
+# The cluster cannot become healthy before this restart, and loses nothing through it.
+- name: Stop an agent whose configuration keeps it out of the cluster
+  ansible.builtin.systemd_service:
+    name: consul
+    state: stopped
+    daemon_reload: true
+  when:
+    - not consul_is_kept and consul_stage == consul_stages | first
+    - (consul_prepared.stdout | from_json).outdated
+    - consul_leaders | length > 0 and (consul_status.leader | length == 0 or consul_status.stage | int < consul_stage | int - 1)
 
 - name: Start the servers
   ansible.builtin.import_tasks: start.yml

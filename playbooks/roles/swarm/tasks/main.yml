@@ -37,11 +37,13 @@
       any_errors_fatal: true
 
     # A member with the name of a reachable node, but another ID, belongs to a machine that was created again.
+    # A member without a name has never finished its join.
     - name: Find lost members
       ansible.builtin.set_fact:
         swarm_lost: >-
-          {{ swarm_members.nodes
-             | selectattr('Description.Hostname', 'in', swarm_statuses | map(attribute='name') | list)
+          {{ (swarm_members.nodes | rejectattr('Description.Hostname', 'defined') | list
+              + swarm_members.nodes | selectattr('Description.Hostname', 'defined')
+              | selectattr('Description.Hostname', 'in', swarm_statuses | map(attribute='name') | list) | list)
              | rejectattr('ID', 'in', swarm_statuses | map(attribute='node') | list) | list }}
       run_once: true
 

@@ -6,9 +6,11 @@
     name: "{{ item.ID }}"
   loop: "{{ swarm_lost }}"
   loop_control:
-    label: "{{ item.Description.Hostname }} ({{ item.ID }})"
+    label: "{{ item.Description.Hostname | default('no name') }} ({{ item.ID }})"
   register: swarm_down
-  until: swarm_down is not failed and swarm_down.nodes | map(attribute='Status.State') | list == ['down']
+  until: >-
+    swarm_down is not failed and (swarm_down.nodes | map(attribute='Status.State') | list == ['down']
+    or swarm_down.attempts | default(1) >= 5 and swarm_down.nodes | selectattr('Description.Hostname', 'defined') | list == [])
   retries: "{{ swarm_wait | int }}"
   delay: 1
   delegate_to: "{{ swarm_manager }}"
@@ -19,7 +21,7 @@
     role: worker
   loop: "{{ swarm_lost | selectattr('ManagerStatus', 'defined') | list }}"
   loop_control:
-    label: "{{ item.Description.Hostname }} ({{ item.ID }})"
+    label: "{{ item.Description.Hostname | default('no name') }} ({{ item.ID }})"
   delegate_to: "{{ swarm_manager }}"
 
 # A demotion takes effect after a moment.
@@ -27,9 +29,10 @@
   community.docker.docker_swarm:
     state: remove
     node_id: "{{ item.ID }}"
+    force: "{{ item.Description.Hostname is not defined }}"  # Such a member never counts as down.
   loop: "{{ swarm_lost }}"
   loop_control:
-    label: "{{ item.Description.Hostname }} ({{ item.ID }})"
+    label: "{{ item.Description.Hostname | default('no name') }} ({{ item.ID }})"
   register: swarm_removed
   until: swarm_removed is not failed
   retries: "{{ swarm_wait | int }}"

@@ -45,4 +45,4 @@ swarm_own_address: >-
   {{ swarm_advertise_address or cluster_address
      | default(ansible_host | default((ansible_facts['default_ipv4'] | default({})).address)) }}
 
-swarm_member_names: "{{ swarm_members.nodes | map(attribute='Description.Hostname') | list }}"
+swarm_member_names: "{{ swarm_members.nodes | map(attribute='Description.Hostname', default='') | select | list }}"

@@ -1,0 +1,54 @@
+"""Describe what repairs a finding, as a command that people and programs can run."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(frozen=True, slots=True)
+class Repair:
+    """An action on the controller.
+
+    Parameters:
+        command: a program and its arguments; empty if only a person can act.
+        purpose: what it does, beginning with a verb.
+    """
+
+    command: tuple[str, ...]
+    purpose: str
+
+    @property
+    def line(self) -> str:
+        return shlex.join(self.command)
+
+    def __str__(self) -> str:
+        return f"run `{self.line}` to {self.purpose}" if self.command else self.purpose
+
+    def document(self, cluster: str) -> dict[str, Any]:
+        """Return the action for --json. Its command names the cluster."""
+        words = list(self.command)
+        words[1:1] = ["--cluster", cluster] * (words[:1] == ["provision"])
+        return {"command": words or None, "purpose": self.purpose}
+
+
+def provision(words: str, *arguments: str, to: str) -> Repair:
+    """Return a command of provision. Only ``words`` is split at spaces."""
+    return Repair(("provision", *words.split(), *arguments), to)
+
+
+def on_node(node: str, *command: str, to: str) -> Repair:
+    """Return a command that runs a program on a node as root."""
+    line = shlex.join(command)
+    if "{" in line:  # `provision run` would take text from a node for a template.
+        return by_hand(f"run `{line}` on {node} to {to}")
+    return provision("run", node, "-b", "-a", line, to=to)
+
+
+def by_hand(action: str) -> Repair:
+    return Repair((), action)
+
+
+UP = provision("up", to="install and configure the nodes")
+BOOTSTRAP = provision("bootstrap", to="start services, and let nodes join again")

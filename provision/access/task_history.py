@@ -1,0 +1,88 @@
+"""Tell from a service's tasks whether it has finished its work, was stopped, or keeps crashing."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+from itertools import pairwise, takewhile
+from typing import Any
+
+from provision.access import homes
+from provision.access.swarm import answering_manager, members
+from provision.access.view import ClusterView, NoAnswer, Node
+
+Task = Mapping[str, Any]
+
+CRASHES = 3
+"""The number of crashes in a row that make a loop. Docker keeps five tasks per replica."""
+
+_LONGEST_CYCLE = 1200.0
+"""Crashes that are more seconds apart are no loop."""
+
+
+def seconds(text: str) -> float:
+    return datetime.fromisoformat(text).timestamp()
+
+
+def by_replica(tasks: Iterable[Task]) -> list[list[Task]]:
+    """Return the tasks of each replica of a service, the latest first."""
+    replicas = defaultdict(list)
+    for task in sorted(tasks, key=lambda task: seconds(task["CreatedAt"]), reverse=True):
+        if task.get("DesiredState") != "remove":
+            replicas[task.get("Slot") or task.get("NodeID")].append(task)
+    return list(replicas.values())
+
+
+def ended(spec: homes.Spec, tasks: Iterable[Task]) -> list[Task]:
+    """Return the tasks that have ended, and that the restart policy does not replace."""
+    policy = spec["TaskTemplate"].get("RestartPolicy") or {}
+    if policy.get("Condition", "any") == "any" and not policy.get("MaxAttempts"):
+        return []
+    return [
+        task
+        for task, *_ in by_replica(tasks)
+        if task["Status"]["State"] in ("complete", "failed", "rejected")
+        and task.get("DesiredState", "shutdown") == "shutdown"
+    ]
+
+
+def was_stopped(view: ClusterView, task: Task) -> bool:
+    """Return whether a task is known to have exited with 0 only because it was told to."""
+    container = (task["Status"].get("ContainerStatus") or {}).get("ContainerID")
+    with suppress(NoAnswer):
+        if container and task["Status"]["State"] == "complete" and (node := node_of(view, task)):
+            root = view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"]
+            arguments = root, container, seconds(task["Status"]["Timestamp"])
+            return bool(view.probe(node, "health", "was_stopped", arguments, action="read a task"))
+    return False
+
+
+def is_server(spec: homes.Spec) -> bool:
+    """Return whether a service has a published port or a health check, so it never finishes."""
+    health = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Healthcheck") or {}
+    has_check = (health.get("Test") or ["NONE"]) != ["NONE"]
+    return has_check or bool((spec.get("EndpointSpec") or {}).get("Ports"))
+
+
+def crashes(history: Sequence[Task], now: float) -> list[Task]:
+    """Return a replica's last crashes, unless its task has run twice as long as any of them."""
+    current, *earlier = history
+
+    def is_crash(task: Task) -> bool:
+        error = task["Status"].get("Err") or ""
+        return task["Spec"] == current["Spec"] and bool(re.search("non-zero exit|unhealthy", error))
+
+    failed = list(takewhile(is_crash, earlier))[:CRASHES]
+    if len(failed) < CRASHES or current["DesiredState"] == "shutdown":
+        return []
+    starts = [seconds(task["CreatedAt"]) for task in (current, *failed)]
+    cycle = max(later - start for later, start in pairwise(starts))
+    return failed if cycle < _LONGEST_CYCLE and now - starts[0] < 2 * cycle else []
+
+
+def node_of(view: ClusterView, task: Task) -> Node | None:
+    names = {entry.id: entry.name for entry in members(view, answering_manager(view))}
+    return next((n for n in view.nodes if n.name == names.get(task.get("NodeID", ""))), None)

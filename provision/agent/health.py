@@ -1,0 +1,187 @@
+"""Tell why a node's Docker or Consul does not work, and start it again."""
+
+from __future__ import annotations
+
+import calendar
+import glob
+import json
+import os
+import re
+import subprocess
+import time
+from contextlib import suppress
+from typing import Any, Callable, Dict, List, Optional, Tuple
+
+from provision.agent import start_files
+
+_UNITS = {"docker": ["docker.socket", "docker.service"], "consul": ["consul.service"]}
+_FATAL = re.compile(
+    r"level=(fatal|panic)|^(panic|fatal error|containerd):|^(failed to|unable to|invalid) "
+    r"|Error starting|startup error|^==> (?!Starting|Log data|Consul agent|Joining)"
+)
+_PID = "/var/run/docker.pid"
+
+
+def _run(*argv: str, timeout: Optional[float] = None) -> str:
+    try:
+        output = subprocess.run(argv, capture_output=True, timeout=timeout, check=False).stdout
+    except subprocess.TimeoutExpired as error:
+        output = error.output or b""
+    return output.decode(errors="replace")
+
+
+def _unit(name: str) -> Dict[str, str]:
+    keys = "ActiveState,ExecStart,NRestarts,Job"
+    lines = _run("systemctl", "show", "--property", keys, name).splitlines()
+    return dict(line.partition("=")[::2] for line in lines)
+
+
+def _reason(program: str, unit: Dict[str, str]) -> str:
+    """Return the fatal error of a program's last run, or of the one before a restart by systemd."""
+    output = _run("journalctl", "-b", "-u", program, "-n", "3000", "-o", "cat")
+    runs = re.split(r"(?m)^Starting .*\.\.\.$", output)
+    is_retry = unit.get("NRestarts", "0") != "0"
+    for run in reversed(runs[-2 if is_retry else -1 :]):
+        for line in filter(_FATAL.search, run.splitlines()):
+            return re.sub(r'^(time="[^"]*" level=\w+|\s*\d{4}-\S+) ', "", line)[:400]
+    return ""
+
+
+def _files(
+    program: str, unit: Dict[str, str], node: Dict[str, Any]
+) -> Tuple[str, List[start_files.File]]:
+    """Return the folder with a program's copy of the cluster's state, and its damaged files."""
+    if program == "docker":
+        root = start_files.docker_root(unit.get("ExecStart", ""))
+        return root + "/swarm", list(start_files.damaged(start_files.of_docker(root, node)))
+    data = _consul_data()
+    return data + "/raft", list(start_files.damaged(start_files.of_consul(data, node)))
+
+
+def _consul_data() -> str:
+    with suppress(OSError, IndexError), open("/etc/consul.d/consul.hcl", errors="replace") as file:
+        return str(re.findall(r'(?m)^data_dir *= *"(/.*)"$', file.read())[0])
+    return "/var/lib/consul"
+
+
+def examine(program: str) -> Dict[str, Any]:
+    """Return what is known about a program that does not work. This changes nothing."""
+    unit = _unit(program)
+    folder, files = _files(program, unit, {})
+    is_off = unit.get("ActiveState") in ("failed", "inactive") and unit.get("Job", "") in ("", "0")
+    return {
+        "folder": folder,
+        "files": {file.pattern: file.cure for file in files},
+        "reason": _reason(program, unit),
+        "is_off": is_off,
+    }
+
+
+def restart(program: str, node: Dict[str, Any], more: List[str]) -> List[str]:
+    """Stop a program, mend its files, and begin to start it. Return a note per file.
+
+    Parameters:
+        node: the addresses that new files contain.
+        more: other paths to set aside.
+    """
+    files = _files(program, _unit(program), node)[1]
+    files = [file for file in files if file.cure in ("local", "role")]
+    units = _UNITS[program] + ["containerd"] * any("io.containerd" in f.pattern for f in files)
+    _run("systemctl", "stop", *units)
+    notes = []
+    try:
+        for file in [*files, *(start_files.File(path, bool) for path in more)]:
+            if os.path.exists(file.pattern):
+                kept = start_files.set_aside(file.pattern, file.content() if file.content else None)
+                notes.append(
+                    f"set aside as {kept}" + f"; lost with it: {file.loss}" * bool(file.loss)
+                )
+    finally:
+        _run("systemctl", "reset-failed", *units)
+        _run("systemctl", "start", "--no-block", *units)
+    return notes
+
+
+def full_disks(least_mib: int) -> List[Dict[str, Any]]:
+    """Return the disks of the system, Docker and Consul that lack space or inodes."""
+    images = (start_files.docker_root(""), "/var/lib/containerd")
+    disks: Dict[int, Dict[str, Any]] = {}
+    for folder in filter(os.path.isdir, ("/", *images, _consul_data())):
+        space, mount = os.statvfs(folder), os.path.realpath(folder)
+        free, has_inodes = (
+            space.f_bavail * space.f_frsize >> 20,
+            space.f_favail or not space.f_files,
+        )
+        if free < least_mib or not has_inodes:
+            while not os.path.ismount(mount):
+                mount = os.path.dirname(mount)
+            disk = {"mount": mount, "free": free, "has_inodes": has_inodes, "has_images": False}
+            disks.setdefault(os.stat(folder).st_dev, disk)["has_images"] |= folder in images
+    return [dict(disk, largest=_largest(disk["mount"])) for disk in disks.values()]
+
+
+def _largest(mount: str) -> List[Tuple[int, str]]:
+    """Return the MiB and path of the largest files and folders that five seconds find."""
+    output = _run("du", "-0axm", "--max-depth=5", "--threshold=8M", mount, timeout=5)
+    rows = [(int(size), path) for size, path in re.findall(r"(\d+)\t([^\0]*)\0", output)]
+    largest: List[Tuple[int, str]] = []
+    for size, path in sorted(rows, reverse=True):
+        inside = path.rstrip("/") + "/"
+        is_spread = not any(p != path and p.startswith(inside) and 2 * s > size for s, p in rows)
+        if is_spread and path != mount and not any(path.startswith(p + "/") for _, p in largest):
+            largest.append((size, path))
+        if len(largest) == 3:
+            break
+    return largest
+
+
+def stale_interfaces() -> List[str]:
+    """Return Docker's VXLAN interfaces that are outside their networks. New ones are, briefly."""
+
+    def listed() -> List[str]:
+        names = []
+        for path in glob.glob("/sys/class/net/vx-" + "[0-9a-f]" * 6 + "-?????"):
+            with suppress(OSError), open(path + "/operstate") as file:
+                names += [os.path.basename(path)] * (file.read().strip() == "down")
+        return names
+
+    names = listed()
+    if names:
+        time.sleep(2)
+    return sorted(set(names).intersection(listed()))
+
+
+def network_agent_error() -> str:
+    """Return why the running Docker could not start its network agent, or ""."""
+    since = f"--since=@{engine_start():.0f}"
+    output = _run("journalctl", "-u", "docker", since, "-n", "3000", "-o", "cat")
+    return "".join(re.findall(r"(?i)error in agentInit.{0,300}", output)[-1:])
+
+
+def engine_start() -> float:
+    return os.stat(_PID).st_mtime
+
+
+def was_stopped(root: str, container: str, reported: float) -> bool:
+    """Return whether a task that exited with 0 was stopped, instead of finishing its work.
+
+    The end of a task that stopped together with its Engine is reported after the next start.
+    """
+    path = os.path.join(root, "containers", os.path.basename(container), "config.v2.json")
+    with suppress(OSError, ValueError, KeyError), open(path, "rb") as file:
+        config = json.load(file)
+        ended = time.strptime(config["State"]["FinishedAt"][:19], "%Y-%m-%dT%H:%M:%S")
+        is_late = calendar.timegm(ended) < engine_start() <= reported
+        return bool(is_late or config.get("HasBeenManuallyStopped"))
+    return False
+
+
+STEPS: Dict[str, Callable[..., Any]] = {
+    "examine": examine,
+    "restart": restart,
+    "full_disks": full_disks,
+    "stale_interfaces": stale_interfaces,
+    "network_agent_error": network_agent_error,
+    "engine_start": engine_start,
+    "was_stopped": was_stopped,
+}

@@ -1,0 +1,159 @@
+"""Start Docker and Consul where they have failed. `start` and `bootstrap` begin with this.
+
+A program that works is never touched, and no file is deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from provision import grouping, hostport
+from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.view import Finding, Node
+from provision.cluster.node_variables import setting
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.swarm import restart
+from provision.cluster.swarm.state import read_identity
+from provision.errors import MachineError
+from provision.terminal import clean
+from provision.verify.checks import programs
+from provision.verify.checks.programs import Trouble
+from provision.waiting import attempts
+
+_ELECTION_TIMEOUT = 30.0
+
+
+def give(operation: Operation, program: str, start: Collection[str] = ()) -> list[Trouble]:
+    """Mend and start ``docker`` or ``consul`` on the nodes that answer. Return what still fails.
+
+    Each cure is tried once per node. One may uncover the next fault.
+
+    Parameters:
+        start: the nodes on which a Consul that is only stopped starts, too.
+    """
+    tried: set[tuple[Node, str]] = set()
+    while troubles := _troubles(operation, program):
+        todo = [
+            (t, cure) for t in troubles if (cure := _cure(t, start)) and (t.node, cure) not in tried
+        ]
+        # The other nodes come first, because a node that has lost its state needs their quorum.
+        todo = [entry for entry in todo if entry[1] != "rejoin"] or todo
+        if not todo:
+            break
+        tried.update((trouble.node, cure) for trouble, cure in todo)
+        if expired := [trouble.node for trouble, cure in todo if cure == "renew"]:
+            from provision.cluster.swarm.renewal import renew
+
+            renew(operation, expired)
+        # Decide for all nodes first, because each start can change who has a quorum.
+        for trouble, paths in [(t, _obstacles(operation, t, cure)) for t, cure in todo]:
+            if paths is not None:
+                _restart(operation, trouble, paths)
+        if names := [trouble.node.name for trouble, _ in todo if _needs_install(trouble)]:
+            restart.configure(operation, "install", names)
+    return troubles
+
+
+def refuse(operation: Operation, troubles: Sequence[Trouble], hint: str = "") -> None:
+    """Raise MachineError with the programs' own reasons, if there are troubles."""
+    if findings := [trouble.finding(operation.view) for trouble in troubles]:
+        lines = [f if f.choices else Finding(f.node, f.problem, f.reason) for f in findings]
+        log = f"provision ssh {troubles[0].node.name} journalctl -u {troubles[0].program}"
+        if not hint or all(finding.choices for finding in findings):
+            hint = f"run `{log}` to read the whole log"
+        raise MachineError(grouping.joined(lines), hint=hint)
+
+
+def _troubles(operation: Operation, program: str) -> list[Trouble]:
+    """Wait for programs that are starting, and return those that have failed or are off."""
+    view, troubles = operation.view, {}
+
+    def examine(node: Node) -> tuple[()]:
+        for _ in attempts(SETTLE_TIMEOUT, 1):
+            trouble = programs.trouble(view, node, program)
+            if trouble is None and program == "docker":
+                trouble = _locked_and_expired(operation, node)
+            if trouble and (trouble.reason or trouble.files or trouble.is_off):
+                troubles[node] = trouble
+            # A Consul client does not finish its start without the servers.
+            if (
+                trouble is None
+                or node in troubles
+                or (program, node.consul) == ("consul", "client")
+            ):
+                break
+        return ()
+
+    view.for_each(view.nodes, examine)
+    return [troubles[node] for node in view.nodes if node in troubles]
+
+
+def _locked_and_expired(operation: Operation, node: Node) -> Trouble | None:
+    """Look at the certificate of a locked manager, which Docker reads only after the unlock."""
+    if swarm_of(operation.view, node).get("LocalNodeState") == "locked":
+        identity = read_identity(operation, node)
+        if identity and identity.expires < datetime.now(UTC):
+            return Trouble(node, "docker", "", {}, "its certificate has expired", False, True)
+    return None
+
+
+def _cure(trouble: Trouble, start: Collection[str]) -> str:
+    cures = set(trouble.files.values())
+    if "person" in cures:
+        return ""
+    if cures - {"peers"}:
+        return f"mend {sorted(trouble.files)}"
+    if trouble.is_expired:
+        return "renew"
+    if trouble.has_lost_state:
+        return "rejoin"
+    if trouble.is_too_old:
+        return "return"
+    # The playbooks handle failed joins, and start Consul once they have checked its configuration.
+    is_due = trouble.program == "docker" or trouble.node.name in start
+    return "start" if is_due and not trouble.answers else ""
+
+
+def _obstacles(operation: Operation, trouble: Trouble, cure: str) -> list[str] | None:
+    """Return the paths to set aside besides damaged files; None to leave the node alone."""
+    view = operation.view
+    if cure == "return":  # Consul's limit keeps an old log out of a cluster that has moved on.
+        metadata = f"{trouble.folder.removesuffix('/raft')}/server_metadata.json"
+        return [trouble.folder] * trouble.others_have_quorum(view) + [metadata]
+    if cure != "rejoin":
+        return []
+    others = [node for node in view.managers if node != trouble.node]
+    wait = _ELECTION_TIMEOUT if 2 * len(others) > len(view.managers) else 0
+    if not any(trouble.others_have_quorum(view) for _ in attempts(wait, 1)):
+        return None if trouble.answers else []  # Somebody may have put a copy back.
+    if trouble.program == "docker":
+        entries = members(view, answering_manager(view, exclude=trouble.node))
+        if trouble.node.name not in {entry.name for entry in entries}:
+            return None  # Its state may be that of another swarm.
+    return [trouble.folder]
+
+
+def _needs_install(trouble: Trouble) -> bool:
+    return any(
+        cure == "role" and not path.startswith("/etc/consul.d")
+        for path, cure in trouble.files.items()
+    )
+
+
+def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> None:
+    node, cluster = trouble.node, operation.cluster
+    listen = cluster.endpoints[node.name].listen_address or "0.0.0.0"
+    advertised = str(setting(cluster, node.name, "swarm_advertise_address") or node.address)
+    addresses: dict[str, Any] = {
+        "ListenAddr": hostport.join(listen, 2377),
+        "AdvertiseAddr": hostport.join(advertised.removesuffix(":2377"), 2377),
+        "DataPathAddr": str(setting(cluster, node.name, "swarm_data_path_address") or ""),
+        "managers": [
+            hostport.join(other.address, 2377) for other in operation.view.managers if other != node
+        ],
+        "raft": hostport.join(node.address, 8300),
+    }
+    for note in programs.ask(operation.view, node, "restart", trouble.program, addresses, paths):
+        operation.progress(clean(f"warning: {node.name}: unusable and {note}"))

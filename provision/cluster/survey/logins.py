@@ -1,0 +1,36 @@
+"""Explain refused logins that `up` cannot repair."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from provision.access import repairs
+from provision.access.view import Finding
+from provision.cluster.cluster import Cluster
+from provision.cluster.survey.node_faults import NodeStatus
+from provision.errors import MachineError
+from provision.machines.composite import CompositeDriver
+
+_ALLOW_ROOT = (
+    'sed -i "s/^ *PermitRootLogin.*/PermitRootLogin prohibit-password/I" '
+    "/etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf; systemctl reload ssh"
+)
+
+
+def refused_logins(cluster: Cluster, nodes: Sequence[NodeStatus]) -> Iterator[Finding]:
+    """Yield a finding per node. Somebody has closed that login, so provision does not open it."""
+    for node in (node for node in nodes if "permission denied" in node.problem.lower()):
+        driver, user = cluster.driver, cluster.endpoints[node.name].user
+        driver = driver.of(node.name) if isinstance(driver, CompositeDriver) else driver
+        way = repairs.by_hand(
+            f"log in as another user or on its console, and let {user} log in with the key again: "
+            "see PermitRootLogin and AllowUsers in sshd_config, and authorized_keys"
+        )
+        if refuses_root := getattr(driver, "refuses_root", None):
+            with suppress(MachineError):
+                if not refuses_root(node.name):
+                    continue  # `up` authorizes the key again.
+                command = ("docker", "exec", node.name, "sh", "-c", _ALLOW_ROOT)
+                way = repairs.Repair(command, "let root log in with keys again")
+        yield Finding(node.name, f"refuses the login of {user}", choices=(way,), is_cause=True)

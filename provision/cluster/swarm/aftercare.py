@@ -1,0 +1,65 @@
+"""Repair what Docker leaves broken after nodes have joined, left or restarted."""
+
+from __future__ import annotations
+
+import shlex
+
+from provision.access.swarm import answering_manager
+from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.swarm import restart, returning
+from provision.errors import MachineError
+from provision.terminal import clean
+from provision.verify.checks import network, network_agents, programs, services
+
+_SHORT_WAIT = 15.0
+_REJOIN_TIMEOUT = 60.0
+"""Seconds between the attempts of a network agent to find the others again."""
+
+_RESTART = "systemctl reset-failed docker.socket docker || true; systemctl restart docker"
+
+
+def mend_networks(operation: Operation) -> None:
+    """Remove stale interfaces, and restart the Engines that are cut off from overlay networks.
+
+    After `docker swarm leave`, Docker can keep port 7946, and then fails to start its network
+    agent when it joins.
+
+    Raises:
+        MachineError: a network agent fails again after the restart.
+    """
+    view, cluster, restarted = operation.view, operation.cluster, set()
+    for finding in network_agents.interfaces.findings(view):
+        node = cluster.node(finding.node)
+        for name in programs.ask(view, node, "stale_interfaces") if finding.repair else ():
+            operation.run(node, shlex.join(["ip", "link", "delete", "dev", name]))
+            operation.progress(clean(f"note: {node.name}: removed the stale interface {name}"))
+    while findings := network_agents.gossip.settle(view, _SHORT_WAIT):
+        is_blocked = not findings[0].is_final and bool(network.find_blocked(view))
+        if not (findings[0].is_final or is_blocked):
+            findings = network_agents.gossip.settle(view, _REJOIN_TIMEOUT)
+        if not findings:
+            return
+        finding = findings[0]
+        text = clean(f"{finding.node} {finding.problem}: {finding.reason}")
+        if finding.node in restarted and finding.is_final:
+            raise MachineError(
+                text, hint="correct that on the node, and run the same command again"
+            )
+        if is_blocked or finding.node in restarted or not finding.repair:
+            operation.progress(f"warning: {text}; run `provision verify` to test the network")
+            return
+        operation.progress(f"note: {text}; restarting its Docker")
+        node = cluster.node(finding.node)
+        with convert_no_answer(), restart.out_of_service(operation, node):
+            operation.module(node, "shell", {"cmd": _RESTART})
+        restarted.add(node.name)
+
+
+def revive_services(operation: Operation) -> None:
+    """Start the services that stopped with their node, and that Swarm takes for finished."""
+    view = operation.view
+    for finding in services.replicas.findings(view):
+        if finding.repair:
+            engine = view.engine(answering_manager(view), "restart a service")
+            returning.replace_tasks(engine, finding.node.removeprefix("service "))
+            operation.progress(clean(f"note: started {finding.node} again"))

@@ -1,0 +1,66 @@
+"""Check the part of Docker that connects a node's overlay networks to those of the others.
+
+A node whose network agent has failed is still ready in the swarm, and gets tasks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from provision.access import repairs
+from provision.access.swarm import answering_manager, swarm_of
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent.engine_api import segment
+from provision.verify.checks.base import Check, check
+from provision.verify.checks.programs import ask
+
+
+@check("swarm.gossip", "every node's network agent runs, and knows the other nodes")
+def gossip(view: ClusterView) -> Iterator[Finding]:
+    """Count the peers of the ingress network, which every node joins. The fewest come first."""
+    networks = view.engine(answering_manager(view), "list the swarm's networks").get("/networks")
+    ingress = next((row["Id"] for row in networks if row.get("Ingress")), None)
+    peers: dict[Node, int] = {}
+
+    def count_peers(node: Node) -> tuple[()]:
+        if swarm_of(view, node).get("LocalNodeState") == "active":
+            try:
+                row = view.engine(node, "list its peers").get(f"/networks/{segment(str(ingress))}")
+            except NoAnswer as error:
+                if "status 404" not in error.finding.reason:
+                    raise
+                row = {}
+            peers[node] = len({peer["IP"] for peer in row.get("Peers") or ()})
+        return ()
+
+    view.for_each(view.nodes if ingress else (), count_peers)  # Other checks report silent nodes.
+    running = sum(map(bool, peers.values()))
+    for node in sorted(peers, key=lambda node: (peers[node], node.swarm == "manager", node.name)):
+        if 2 * peers[node] <= running:
+            failure = "" if peers[node] else ask(view, node, "network_agent_error")
+            reason = failure or f"its network agent knows {peers[node]} of {len(peers)} nodes"
+            yield Finding(
+                node.name,
+                "is cut off from the overlay networks",
+                reason,
+                repair=repairs.BOOTSTRAP,
+                is_final=bool(failure),
+            )
+
+
+@check("swarm.interfaces", "no node has a stale VXLAN interface, which would block its network")
+def interfaces(view: ClusterView) -> Iterator[Finding]:
+    def check_node(node: Node) -> Iterator[Finding]:
+        if names := ask(view, node, "stale_interfaces"):
+            yield Finding(
+                node.name,
+                "has stale VXLAN interfaces",
+                ", ".join(names),
+                repair=repairs.BOOTSTRAP,
+                is_final=True,
+            )
+
+    yield from view.for_each(view.nodes, check_node)
+
+
+CHECKS: tuple[Check, ...] = (gossip, interfaces)

@@ -1,0 +1,246 @@
+"""The faults that checks have to report. tests/soak/faults.py has further faults."""
+
+import subprocess
+import sys
+
+from tests.integration.faults import scripts
+from tests.integration.faults.aging import age_files, age_swarm
+from tests.integration.faults.patient import Case
+from tests.integration.faults.scripts import cut
+from tests.waiting import eventually
+
+RESTART_DOCKER = "systemctl reset-failed; systemctl restart --no-block docker"
+
+
+def nameless_member(cluster):
+    join = cluster.sh(1, "docker swarm join-token manager | grep SWMTKN").strip()
+    cluster.sh(2, f"docker swarm leave --force; ! {join} --listen-addr 0.0.0.0:22")
+
+
+def failed_network_agent(cluster):
+    """Hold the agent's port while Docker starts, as Docker itself can after `swarm leave`."""
+    cluster.sh(
+        2,
+        """
+        systemctl stop docker.socket docker; systemctl reset-failed
+        systemd-run -u holder python3 -m http.server -d /var/empty 7946
+        until ss -ltn | grep :7946; do sleep 1; done
+        systemctl start docker
+        until journalctl -u docker --since -1min | grep -i agentInit; do sleep 1; done
+        sleep 10; systemctl stop holder
+    """,
+    )
+
+
+def killed_recovery(cluster):
+    for number in (2, 3):
+        cluster.sh(number, "docker swarm leave --force")
+    eventually(lambda: "recover swarm" in cluster("status", expect=None), "the hint", timeout=180)
+    words = [
+        sys.executable,
+        "-um",
+        "provision",
+        "--cluster",
+        cluster.cluster,
+        "recover",
+        "swarm",
+        "-y",
+    ]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with subprocess.Popen(words, cwd=cluster.folder, **pipes) as process:
+        assert any(b"leads swarm" in line for line in process.stdout)
+        process.kill()
+    assert cluster.report()[2] == ["provision", "recover", "swarm"]
+    assert "removed from the swarm" in cluster("recover swarm --yes")
+
+
+def expired_worker(cluster):
+    age_swarm(cluster, [2])
+    cluster.sh(2, RESTART_DOCKER)
+
+
+def damaged_only_log(cluster):
+    cluster("swarm backup swarm.tar.gz")
+    cluster.sh(
+        1,
+        """
+        systemctl stop docker.socket docker
+        for file in /var/lib/docker/swarm/raft/wal*/*.wal; do
+            yes | dd of=$file bs=1 seek=900 count=64 conv=notrunc
+        done
+    """
+        + RESTART_DOCKER,
+    )
+
+
+def restore_swarm(cluster):
+    assert "you have to decide" in cluster("bootstrap swarm", expect=1)
+    cluster.choose("set its state aside")
+    cluster("swarm restore swarm.tar.gz --yes")
+    assert cluster.sh(1, "ls /var/lib/docker/swarm.damaged/raft")
+
+
+def damaged_only_consul(cluster):
+    cluster("consul backup consul.snap")
+    cluster.sh(1, cut(scripts.CONSUL_LOG))
+
+
+def restore_consul(cluster):
+    cluster.choose("set its state aside")
+    cluster("bootstrap")
+    cluster("consul restore consul.snap --yes")
+
+
+def unknown_setting(cluster):
+    assert "no-such-key" in cluster("start", expect=1)
+    cluster.sh(2, "sed -i /no-such-key/d /etc/docker/daemon.json")
+    cluster("bootstrap")
+
+
+def free_disk(cluster):
+    cluster.choose("free up to")
+    assert "machine.disk" not in cluster.report()[0]
+    cluster.sh(
+        2,
+        f"systemctl stop docker.socket docker; umount -l /var/lib/docker; umount /mnt; "
+        f"{RESTART_DOCKER}",
+    )
+
+
+FULL_DISK = """
+systemctl stop docker.socket docker; systemctl reset-failed
+mount -t tmpfs -o size=300m none /mnt; cp -a /var/lib/docker/. /mnt
+mount --bind /mnt /var/lib/docker; systemctl start docker
+cd $(mktemp -d); truncate -s 100M old; tar -c old | docker import - old:1
+"""
+STALE_VXLAN = "ip link add vx-001001-stale type vxlan id 4097 dstport 4789"
+NO_ROOT = "echo PermitRootLogin no >/etc/ssh/sshd_config.d/00-hard.conf; systemctl reload ssh"
+OPEN_FILES = "chmod o+r /etc/consul.d/consul.hcl /var/run/docker.sock"
+ODD_MACHINE = """
+hostname >/root/name; hostname other; ! systemd-run --wait -u provision-test false
+systemd-run -u plain python3 -m http.server -b 127.0.0.1 -d /var/empty 2375
+printf '#!/bin/sh\\necho 0\\n' >/usr/local/bin/date; chmod +x /usr/local/bin/date
+"""
+USUAL_MACHINE = (
+    "hostname -F /root/name; systemctl stop plain; systemctl reset-failed; rm /usr/local/bin/date"
+)
+BLOCK = "iptables -w -{} INPUT -p udp --dport 4789 {} -j DROP"
+LARGE = "-m length --length 1300:"
+DEAD_PORT = scripts.service("deaf", scripts.SERVE, "-p mode=host,published=8099,target=80")
+NOT_STARTED = "machine.programs"
+
+ONE_MANAGER = {
+    "a service stopped with exit code 0": Case(
+        f"{scripts.SERVER}; {scripts.STOP_SERVER}", "swarm.services", node=1, says="exited with 0"
+    ),
+    "a service keeps crashing": Case(
+        scripts.CRASHING, "swarm.restarts", "docker service rm crashing server", node=1
+    ),
+    "a published port is dead": Case(
+        DEAD_PORT, "swarm.published", "docker service rm deaf", node=1
+    ),
+    "images fill the disk": Case(FULL_DISK, "machine.disk", free_disk, says="MiB of free space"),
+    "a stale VXLAN interface": Case(STALE_VXLAN, "swarm.interfaces"),
+    "a failed network agent": Case(failed_network_agent, "swarm.gossip", says="already in use"),
+    "a member without a name": Case(nameless_member, "swarm.identity", says="never finished"),
+    "root's login turned off": Case(
+        NO_ROOT, "machine.login", lambda cluster: cluster.choose("let root")
+    ),
+    "the key removed": Case("rm /root/.ssh/authorized_keys", "swarm.active"),
+    "an unknown setting of Docker": Case(
+        f"""sed -i '1a "no-such-key": 1,' /etc/docker/daemon.json; {RESTART_DOCKER}""",
+        NOT_STARTED,
+        unknown_setting,
+        says="no-such-key",
+    ),
+    "the manager's local files cut short": Case(cut(scripts.LOCAL_FILES), NOT_STARTED, node=1),
+    "the worker's local files empty": Case(
+        cut(f"{scripts.LOCAL_FILES} {scripts.IMAGE_NAMES}", empty=True), NOT_STARTED
+    ),
+    "the manager's configuration empty": Case(
+        cut(scripts.CONFIGURATION, empty=True), NOT_STARTED, node=1
+    ),
+    "the worker's configuration cut short": Case(cut(scripts.CONFIGURATION), NOT_STARTED),
+    "the worker's swarm certificate expired": Case(
+        expired_worker, NOT_STARTED, says="not valid after"
+    ),
+    "Docker's certificate expired": Case(
+        lambda cluster: age_files(cluster, "docker", [2], -1), "docker.tls", says="expired"
+    ),
+    "Consul's certificate about to expire": Case(
+        lambda cluster: age_files(cluster, "consul", [1], 5), "consul.https", says="expires in"
+    ),
+    "Consul's authority expired": Case(
+        lambda cluster: age_files(cluster, "consul", [1, 2], -1, authority=True), "consul.authority"
+    ),
+    "the only log of the swarm damaged": Case(damaged_only_log, NOT_STARTED, restore_swarm),
+    "the only log of Consul damaged": Case(damaged_only_consul, NOT_STARTED, restore_consul),
+    "Docker and Consul stopped": Case(
+        scripts.STOP,
+        """
+        consul.leader, consul.autopilot, consul.peers, consul.members, consul.kv, consul.dns,
+        consul.encryption, consul.snapshot, consul.plain_rpc, consul.acl, consul.tokens,
+        consul.catalog, consul.registration, consul.service runs and starts at boot,
+        consul.http api is on loopback only, docker.service runs and starts at boot,
+        docker.engine answers, docker.storage driver is overlay, docker.renewal, swarm.nodes,
+        swarm.write, swarm.network, swarm.address, swarm.data
+    """,
+        node=1,
+        verify="not machine and not swarm.overlay",
+    ),
+    "secrets readable for all": Case(
+        OPEN_FILES, "consul.secrets are private, docker.socket is private", verify="private"
+    ),
+    "another name, clock and port": Case(
+        ODD_MACHINE,
+        """
+        machine.ssh reaches the right machine, machine.clock agrees with this machine,
+        machine.systemd is up, docker.engine is not on the network without tls
+    """,
+        USUAL_MACHINE,
+        verify="right_machine or clock or systemd or without_tls",
+    ),
+    "a full disk for containerd": Case(
+        "mount -t tmpfs -o size=1m none /var/lib/containerd",
+        "machine.has free disk",
+        "umount /var/lib/containerd",
+        verify="disk",
+    ),
+    "overlay traffic blocked": Case(
+        BLOCK.format("I", ""),
+        "machine.ports, swarm.overlay",
+        BLOCK.format("D", ""),
+        verify="machine.ports or swarm.overlay",
+    ),
+    "large packets lost": Case(
+        BLOCK.format("I", LARGE), "swarm.mtu", BLOCK.format("D", LARGE), verify="mtu"
+    ),
+}
+"""Faults of a cluster whose node 1 is the only manager and server."""
+
+THREE_MANAGERS = {
+    "a manager's certificates and Consul's log cut short": Case(
+        cut(f"{scripts.IDENTITY} {scripts.CONSUL_LOG}"), NOT_STARTED
+    ),
+    "a manager's logs empty": Case(
+        cut(f"docker/swarm/raft/wal*/*.wal {scripts.CONSUL_LOG}", empty=True), NOT_STARTED
+    ),
+    "a server's configuration cut short before its TLS": Case(
+        "sed -i '/^encrypt/q' /etc/consul.d/consul.hcl; systemctl restart --no-block consul",
+        "consul.https",
+    ),
+    "Consul's certificates expired": Case(
+        lambda cluster: age_files(cluster, "consul", [1, 2, 3], -20), "consul.https", says="expired"
+    ),
+    "a killed recovery": Case(killed_recovery, "swarm.active"),
+}
+
+ELSEWHERE = {
+    "consul.formed": "unit/verify/test_formation.py",
+    "swarm.formed": "unit/verify/test_formation.py",
+    "consul.versions": "unit/verify/test_versions.py",
+    "docker.versions": "unit/verify/test_versions.py",
+    "swarm.restriction": "integration/cluster/networks/test_addresses_long.py",
+    "machine.has the cluster address": "unit/verify/test_addresses.py",
+}
+"""Checks that need another kind of cluster or a second version, with the files that test them."""
