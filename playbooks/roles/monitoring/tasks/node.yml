@@ -54,7 +54,7 @@
         owner: root
         group: root
         mode: "0755"
-      loop: [metrics-gate, certificate-expiry]
+      loop: [metrics-gate, certificate-expiry, swarm-metrics]
 
     - name: Create the services
       ansible.builtin.template:
@@ -63,7 +63,7 @@
         owner: root
         group: root
         mode: "0644"
-      loop: [metrics-gate.service, certificate-expiry.service, certificate-expiry.timer]
+      loop: [metrics-gate.service, certificate-expiry.service, certificate-expiry.timer, provision-swarm-metrics.service, provision-swarm-metrics.timer]
 
     - name: Record when node exporter starts
       ansible.builtin.import_tasks: record_start.yml
@@ -76,7 +76,7 @@
         state: started
         enabled: true
         daemon_reload: true
-      loop: [prometheus-node-exporter.service, metrics-gate.service, certificate-expiry.timer]
+      loop: [prometheus-node-exporter.service, metrics-gate.service, certificate-expiry.timer, provision-swarm-metrics.timer]
       when: not ansible_check_mode
 
     - name: Restart node exporter if it is outdated

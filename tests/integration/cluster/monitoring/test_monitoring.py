@@ -22,6 +22,7 @@ from tests.contract.cluster_outputs import MONITORING
 from tests.contract.promises import assert_outputs_kept
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.command_line import changes
+from tests.integration.faults.scripts import CRASHING, IMAGE, SERVER, STOP_SERVER
 from tests.waiting import eventually
 
 pytestmark = [
@@ -115,7 +116,7 @@ def test_a_second_run_and_check_mode_change_nothing(lab: CommandLine) -> None:
 
 
 def test_alert_rules_pass_their_unit_tests(lab: CommandLine) -> None:
-    assert "10 rules found" in lab.on(1, "promtool check rules /etc/prometheus/rules/*.yml")
+    assert "14 rules found" in lab.on(1, "promtool check rules /etc/prometheus/rules/*.yml")
     for file in sorted(RULE_TESTS_FOLDER.glob("*_test.yml")):
         remote_path = f"/tmp/{file.name}"
         lab.run("scp", str(file), f"{lab.node(1)}:{remote_path}")
@@ -143,6 +144,16 @@ def test_only_prometheus_can_read_metrics_and_its_token(lab: CommandLine) -> Non
     write_key = f"curl -s -X PUT -H 'X-Consul-Token: {token}' -d 1 http://127.0.0.1:8500/v1/kv/x"
     assert "Permission denied" in lab.on(1, write_key)
     assert token not in lab.on(1, "ps -eo args; journalctl --no-pager -u metrics-gate")
+
+
+def test_services_that_are_stopped_or_crash_cause_alerts(lab: CommandLine) -> None:
+    lab.on(1, f"{IMAGE}; {SERVER}; {CRASHING}; {STOP_SERVER}")
+    alerts = (
+        'ALERTS{alertname="ServiceDown",service="server"} or ALERTS{alertname="ServiceCrashes"}'
+    )
+    eventually(lambda: len(query(lab, alerts)) == 2, "both alerts", timeout=240, interval=5)
+    assert [row["value"][1] for row in query(lab, "provision_overlay_peers")] == ["3"] * 3
+    lab.on(1, "docker service rm server crashing")
 
 
 def test_alerts_fire_and_resolve(lab: CommandLine) -> None:
