@@ -46,6 +46,7 @@ nav:
       - How provision works: design.md
       - Security: security.md
       - Performance: performance.md
+      - Repairs and deadlines: repairs.md
       - Reliability: reliability.md
 markdown_extensions:
   - admonition
