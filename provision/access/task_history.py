@@ -49,22 +49,24 @@ def ended(spec: homes.Spec, tasks: Iterable[Task]) -> list[Task]:
     ]
 
 
-def was_stopped(view: ClusterView, task: Task) -> bool:
-    """Return whether a task is known to have exited with 0 only because it was told to."""
+def was_stopped(view: ClusterView, task: Task) -> bool | None:
+    """Return whether a task has exited with 0 only because it was told to; None if unknown."""
     container = (task["Status"].get("ContainerStatus") or {}).get("ContainerID")
     with suppress(NoAnswer):
         if container and task["Status"]["State"] == "complete" and (node := node_of(view, task)):
             root = view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"]
             arguments = root, container, seconds(task["Status"]["Timestamp"])
-            return bool(view.probe(node, "health", "was_stopped", arguments, action="read a task"))
-    return False
+            answer = view.probe(node, "health", "was_stopped", arguments, action="read a task")
+            return None if answer is None else bool(answer)
+    return None
 
 
 def is_server(spec: homes.Spec) -> bool:
     """Return whether a service has a published port or a health check, so it never finishes."""
     health = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Healthcheck") or {}
     has_check = (health.get("Test") or ["NONE"]) != ["NONE"]
-    return has_check or bool((spec.get("EndpointSpec") or {}).get("Ports"))
+    is_once = spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "none"
+    return (has_check and not is_once) or bool((spec.get("EndpointSpec") or {}).get("Ports"))
 
 
 def crashes(history: Sequence[Task], now: float) -> list[Task]:

@@ -151,10 +151,14 @@ class Finding:
     def __str__(self) -> str:
         reason = " ".join(self.reason.split())  # tools print several lines
         sentence = f"{self.node} {self.problem}" + (f": {reason}" if reason else "")
-        hint = self.hint or (f"run `{self.repair.line}`" if self.repair else "")
-        if self.choices and not hint:
-            hint = f"you have to decide: {'; or '.join(map(str, self.choices))}"
-        return clean(f"{sentence}; {hint}" if hint else sentence)
+        return clean(f"{sentence}; {self.advice}" if self.advice else sentence)
+
+    @property
+    def advice(self) -> str:
+        """Return the fix as text."""
+        if self.hint or not self.choices:
+            return self.hint or (f"run `{self.repair.line}`" if self.repair else "")
+        return f"you have to decide: {'; or '.join(map(str, self.choices))}"
 
 
 NO_CONSUL_LEADER = Finding(

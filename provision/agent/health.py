@@ -38,13 +38,17 @@ def _unit(name: str) -> Dict[str, str]:
 
 def _reason(program: str, unit: Dict[str, str]) -> str:
     """Return the fatal error of a program's last run, or of the one before a restart by systemd."""
-    output = _run("journalctl", "-b", "-u", program, "-n", "3000", "-o", "cat")
+    if unit.get("ActiveState") not in ("failed", "activating"):
+        return ""
+    # Docker's unit may also have the output of containers.
+    writers = [f"--identifier={name}" for name in ("systemd", "dockerd", program)]
+    output = _run("journalctl", "-b", "-u", program, *writers, "-n", "3000", "-o", "cat")
     runs = re.split(r"(?m)^Starting .*\.\.\.$", output)
     is_retry = unit.get("NRestarts", "0") != "0"
     for run in reversed(runs[-2 if is_retry else -1 :]):
         for line in filter(_FATAL.search, run.splitlines()):
             return re.sub(r'^(time="[^"]*" level=\w+|\s*\d{4}-\S+) ', "", line)[:400]
-    return ""
+    return _reason("containerd", _unit("containerd")) if program == "docker" else ""
 
 
 def _files(
@@ -85,7 +89,8 @@ def restart(program: str, node: Dict[str, Any], more: List[str]) -> List[str]:
         more: other paths to set aside.
     """
     files = _files(program, _unit(program), node)[1]
-    files = [file for file in files if file.cure in ("local", "role")]
+    # The role consul replaces its files in place. Without its unit, that of the package would run.
+    files = [f for f in files if f.cure == "local" or (f.cure, program) == ("role", "docker")]
     units = _UNITS[program] + ["containerd"] * any("io.containerd" in f.pattern for f in files)
     _run("systemctl", "stop", *units)
     notes = []
@@ -154,7 +159,7 @@ def stale_interfaces() -> List[str]:
 def network_agent_error() -> str:
     """Return why the running Docker could not start its network agent, or ""."""
     since = f"--since=@{engine_start():.0f}"
-    output = _run("journalctl", "-u", "docker", since, "-n", "3000", "-o", "cat")
+    output = _run("journalctl", "-u", "docker", "-t", "dockerd", since, "-n", "3000", "-o", "cat")
     return "".join(re.findall(r"(?i)error in agentInit.{0,300}", output)[-1:])
 
 
@@ -162,7 +167,7 @@ def engine_start() -> float:
     return os.stat(_PID).st_mtime
 
 
-def was_stopped(root: str, container: str, reported: float) -> bool:
+def was_stopped(root: str, container: str, reported: float) -> Optional[bool]:
     """Return whether a task that exited with 0 was stopped, instead of finishing its work.
 
     The end of a task that stopped together with its Engine is reported after the next start.
@@ -173,7 +178,7 @@ def was_stopped(root: str, container: str, reported: float) -> bool:
         ended = time.strptime(config["State"]["FinishedAt"][:19], "%Y-%m-%dT%H:%M:%S")
         is_late = calendar.timegm(ended) < engine_start() <= reported
         return bool(is_late or config.get("HasBeenManuallyStopped"))
-    return False
+    return None  # The container is gone.
 
 
 STEPS: Dict[str, Callable[..., Any]] = {

@@ -72,6 +72,8 @@ class Watch:
                 shown_text = text
                 emit((text or "all tasks are running") + "\n")
             now = time.monotonic()
+            if now - (deadline - seconds) > STABLE_SECONDS:  # An update takes a moment to begin.
+                self._check_ended(waiting)
             stable_since = None if waiting else stable_since or now
             if stable_since is not None and (
                 not self._changed or now - stable_since >= STABLE_SECONDS
@@ -111,6 +113,18 @@ class Watch:
                 name = service["Spec"]["Name"]
                 raise ModuleFailed(
                     f"no task of service {name} can start: {errors[0]}", service=name
+                )
+
+    def _check_ended(self, waiting: List[Dict[str, Any]]) -> None:
+        for service in waiting:
+            if _update_state(service) in ("", "completed") and has_ended_tasks(
+                self._engine, service
+            ):
+                name = service["Spec"]["Name"]
+                raise ModuleFailed(
+                    f"a task of service {name} has ended, and its restart policy leaves it so"
+                    + _reasons(self._engine, [service]),
+                    service=name,
                 )
 
     def _fetch_services(self) -> List[Dict[str, Any]]:
@@ -174,11 +188,10 @@ class Watch:
 
 
 def has_ended_tasks(engine: Engine, service: Mapping[str, Any]) -> bool:
-    """Return whether a service that is meant to restart has a replica that Swarm does not."""
-    policy = service["Spec"]["TaskTemplate"].get("RestartPolicy") or {}
-    if _is_job(service) or not (
-        policy.get("Condition") == "on-failure" or policy.get("MaxAttempts")
-    ):
+    """Return whether a service has a replica that has ended, and that Swarm does not replace."""
+    policy = (service["Spec"].get("TaskTemplate") or {}).get("RestartPolicy") or {}
+    is_limited = policy.get("Condition", "any") != "any" or policy.get("MaxAttempts")
+    if _is_job(service) or not is_limited:
         return False
     tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
     tasks.sort(key=lambda task: task["CreatedAt"])

@@ -8,7 +8,7 @@ from typing import Any, Container, Dict, List, Mapping
 
 from provision.agent import kernel
 from provision.agent.docker.connection import timeout_of
-from provision.agent.docker.convergence import Watch, has_ended_tasks
+from provision.agent.docker.convergence import Watch
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import with_digest
@@ -120,7 +120,6 @@ class StackChange:
             return
         changed = differences(current_spec, requested)
         if not changed:
-            self._start_again(existing)
             return
         self._add_kernel_hints(name, requested)
         path = f"/services/{segment(existing['ID'])}"
@@ -134,22 +133,6 @@ class StackChange:
                 self._login_header(requested),
             )
         self._record_change(f"Updated service {name}", name, changed)
-
-    def _start_again(self, service: Mapping[str, Any]) -> None:
-        """Replace tasks that the restart policy has given up, because waiting would be in vain."""
-        name = service["Spec"]["Name"]
-        if self._args["detach"] or not has_ended_tasks(self._engine, service):
-            return
-
-        def forced(current: Mapping[str, Any]) -> Dict[str, Any]:
-            template = current["Spec"]["TaskTemplate"]
-            template["ForceUpdate"] = template.get("ForceUpdate", 0) + 1
-            return dict(current["Spec"])
-
-        if not self._task.check:
-            path = f"/services/{segment(service['ID'])}"
-            update_object(self._engine, path, forced, {"registryAuthFrom": "spec"})
-        self._record_change(f"Updated service {name}", name, {"running": (False, True)})
 
     def _create(self, spec: Dict[str, Any]) -> None:
         try:

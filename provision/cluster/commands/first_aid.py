@@ -6,17 +6,19 @@ A program that works is never touched, and no file is deleted.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
 from provision import grouping, hostport
-from provision.access.swarm import answering_manager, members, swarm_of
+from provision.access.swarm import swarm_of
 from provision.access.view import Finding, Node
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.swarm import restart
+from provision.cluster.swarm import autolock, restart
+from provision.cluster.swarm.comeback import on_node
 from provision.cluster.swarm.state import read_identity
-from provision.errors import MachineError
+from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
 from provision.verify.checks import programs
 from provision.verify.checks.programs import Trouble
@@ -46,13 +48,18 @@ def give(operation: Operation, program: str, start: Collection[str] = ()) -> lis
         if expired := [trouble.node for trouble, cure in todo if cure == "renew"]:
             from provision.cluster.swarm.renewal import renew
 
-            renew(operation, expired)
+            for node in set(expired) - set(renew(operation, expired)):
+                todo = [(t, "rejoin" if t.node == node else cure) for t, cure in todo]
+                operation.progress(
+                    f"warning: {node.name}: no manager has the key to renew its swarm certificate; "
+                    "without a quorum, replace swarm/certificates/swarm-node.crt yourself"
+                )
         # Decide for all nodes first, because each start can change who has a quorum.
         for trouble, paths in [(t, _obstacles(operation, t, cure)) for t, cure in todo]:
             if paths is not None:
                 _restart(operation, trouble, paths)
         if names := [trouble.node.name for trouble, _ in todo if _needs_install(trouble)]:
-            restart.configure(operation, "install", names)
+            restart.configure(operation, "docker" if program == "docker" else "install", names)
     return troubles
 
 
@@ -69,6 +76,7 @@ def refuse(operation: Operation, troubles: Sequence[Trouble], hint: str = "") ->
 def _troubles(operation: Operation, program: str) -> list[Trouble]:
     """Wait for programs that are starting, and return those that have failed or are off."""
     view, troubles = operation.view, {}
+    view = programs.without_failed_engines(view) if program == "docker" else view
 
     def examine(node: Node) -> tuple[()]:
         for _ in attempts(SETTLE_TIMEOUT, 1):
@@ -121,17 +129,16 @@ def _obstacles(operation: Operation, trouble: Trouble, cure: str) -> list[str] |
     view = operation.view
     if cure == "return":  # Consul's limit keeps an old log out of a cluster that has moved on.
         metadata = f"{trouble.folder.removesuffix('/raft')}/server_metadata.json"
-        return [trouble.folder] * trouble.others_have_quorum(view) + [metadata]
+        return [trouble.folder] * trouble.can_rejoin(view) + [metadata]
     if cure != "rejoin":
         return []
+    if trouble.program == "docker":
+        with suppress(ProvisionError):  # Without a quorum, the next lines leave the node alone.
+            autolock.unlock(operation)
     others = [node for node in view.managers if node != trouble.node]
     wait = _ELECTION_TIMEOUT if 2 * len(others) > len(view.managers) else 0
-    if not any(trouble.others_have_quorum(view) for _ in attempts(wait, 1)):
+    if not any(trouble.can_rejoin(view) for _ in attempts(wait, 1)):
         return None if trouble.answers else []  # Somebody may have put a copy back.
-    if trouble.program == "docker":
-        entries = members(view, answering_manager(view, exclude=trouble.node))
-        if trouble.node.name not in {entry.name for entry in entries}:
-            return None  # Its state may be that of another swarm.
     return [trouble.folder]
 
 
@@ -155,5 +162,8 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
         ],
         "raft": hostport.join(node.address, 8300),
     }
+    if trouble.answers:  # Containers outside the swarm may run.
+        restart.require_allowed(cluster, node.name, f"swarm mode has failed: {trouble.reason}")
+        on_node(operation.view, node, "begin", {"node": "", "tasks": []}, [])
     for note in programs.ask(operation.view, node, "restart", trouble.program, addresses, paths):
         operation.progress(clean(f"warning: {node.name}: unusable and {note}"))

@@ -22,7 +22,7 @@ from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
 from provision.cluster.swarm import aftercare, outage, pins, returning
-from provision.cluster.swarm.restart import unlock_and_repair
+from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState
 from provision.report.command_output import CommandOutput, PhaseOutput
@@ -223,6 +223,7 @@ def _wait_until_healthy(
 
     if has_swarm:
         unlock_and_repair(operation)
+        resume(operation)
         wait([*swarm.CHECKS, outage.TASKS_ARE_CURRENT])
     if has_consul:
         _start_consul(operation, members)

@@ -157,7 +157,7 @@ class Status:
     def repair(self) -> tuple[str, str] | None:
         """Return the command that repairs the cluster and its purpose; None if there is none."""
         for work in (REBUILD, RECOVERY):
-            if work in self.unfinished and (work is REBUILD or not self.healthy):
+            if work in self.unfinished:
                 return work.command, f"continue {work.subject}"
         findings = [(check.name, finding) for check in self.checks for finding in check.findings]
         return repair(self.nodes, {name for name, _ in findings}, self.origin, findings)
@@ -218,6 +218,7 @@ def status(workspace: Path, name: str) -> Status:
             unreachable=unreachable,
             more_sessions=lambda: stack.enter_context(SessionPool()),
         )
+        view = programs.without_failed_engines(view) if any_running else view
         pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
         work = pool.submit(
             lambda: list(read_unfinished(cluster.store, view if any_running else None))

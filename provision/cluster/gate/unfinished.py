@@ -49,7 +49,6 @@ REBUILD = Work("the rebuild from a backup", "cluster restore")
 RECOVERY = Work("the recovery of the swarm", "recover swarm")
 
 _MARKERS = {
-    recover.RECORD: RECOVERY,
     "reclaiming": Work("reclaiming the cluster", "cluster reclaim"),
     "restoring": Work("the restore of the swarm", "swarm restore FILE"),
     "first-bootstrap": Work("the first bootstrap", "bootstrap"),
@@ -68,6 +67,8 @@ def read(store: ClusterStore, view: ClusterView | None) -> Iterator[Work]:
         yield REBUILD
         return
     if view is not None:
+        if recover.unfinished(store, view):
+            yield RECOVERY
         for node in interrupted(view):
             resume = partial(restart.resume, names=[node.name])
             yield Work(f"the restart of Docker on {node.name}", "bootstrap swarm", resume)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable, Collection
 
 from provision.access.swarm import answering_manager
+from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import restart, returning
 from provision.errors import MachineError
@@ -48,6 +50,7 @@ def mend_networks(operation: Operation) -> None:
         if is_blocked or finding.node in restarted or not finding.repair:
             operation.progress(f"warning: {text}; run `provision verify` to test the network")
             return
+        restart.require_allowed(cluster, finding.node, text)
         operation.progress(f"note: {text}; restarting its Docker")
         node = cluster.node(finding.node)
         with convert_no_answer(), restart.out_of_service(operation, node):
@@ -57,9 +60,16 @@ def mend_networks(operation: Operation) -> None:
 
 def revive_services(operation: Operation) -> None:
     """Start the services that stopped with their node, and that Swarm takes for finished."""
-    view = operation.view
-    for finding in services.replicas.findings(view):
-        if finding.repair:
-            engine = view.engine(answering_manager(view), "restart a service")
-            returning.replace_tasks(engine, finding.node.removeprefix("service "))
-            operation.progress(clean(f"note: started {finding.node} again"))
+    start_stopped(operation.view, operation.progress)
+
+
+def start_stopped(
+    view: ClusterView, progress: Callable[[str], None], only: Collection[str] = ()
+) -> bool:
+    """Do so for some or all services, and return whether any was stopped."""
+    names = [f.node.removeprefix("service ") for f in services.replicas.findings(view) if f.repair]
+    names = [name for name in names if not only or name in only]
+    for name in names:
+        returning.replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
+        progress(clean(f"note: started service {name} again"))
+    return bool(names)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
-from provision.access.view import TIMED_OUT, NoAnswer, Node
+from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup, returning
@@ -30,6 +30,8 @@ from provision.cluster.swarm.state import (
     read_identity,
 )
 from provision.errors import MachineError, UsageError
+from provision.machines.store import ClusterStore
+from provision.verify.checks.programs import trouble
 from provision.waiting import attempts
 
 RECORD = "recovering.json"
@@ -100,12 +102,17 @@ def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
         UsageError: there is a quorum, no manager has the state, or a manager is locked.
         MachineError: the remaining managers belong to different swarms.
     """
-    begun = _begun(operation)
+    begun = unfinished(operation.cluster.store, operation.view)
     manager = None if begun else _manager_with_leader(operation)
-    if begun := begun or _begun(operation):  # The election may have ended in the meantime.
+    # The election may have ended in the meantime.
+    if begun := begun or unfinished(operation.cluster.store, operation.view):
+        if node not in (None, begun):
+            raise UsageError(
+                f"an interrupted recovery has already made {begun.name} the only manager",
+                hint="leave out --node to finish it, or stop Docker there to keep another state",
+            )
         node = begun
     elif manager:
-        forget(operation)  # The quorum returned before an interrupted run had changed anything.
         raise UsageError(
             f"the swarm has a quorum, because {manager.name} is connected to a leader",
             hint="run `provision bootstrap swarm` to repair the other managers",
@@ -148,13 +155,13 @@ def forget(operation: Operation) -> None:
     _record(operation).unlink(missing_ok=True)
 
 
-def _begun(operation: SwarmOperation) -> Node | None:
+def unfinished(store: ClusterStore, view: ClusterView) -> Node | None:
     """Return the node that an interrupted recovery has made the only manager."""
-    with suppress(FileNotFoundError, NoAnswer, UsageError):
-        name = json.loads(_record(operation).read_bytes())["node"]
-        node = operation.cluster.node(name)
-        if [entry.name for entry in members(operation.view, node) if entry.manager] == [node.name]:
-            return node
+    with suppress(FileNotFoundError, NoAnswer):
+        name = json.loads((store.directory / RECORD).read_bytes())["node"]
+        for node in (node for node in view.managers if node.name == name):
+            if [entry.name for entry in members(view, node) if entry.manager] == [name]:
+                return node
     return None
 
 
@@ -270,6 +277,12 @@ def _copy(operation: SwarmOperation, manager: Node) -> Copy | str:
         return "cannot be reached" if findings[0].unreachable else findings[0].reason
     try:
         state = str(swarm_of(operation.view, manager).get("LocalNodeState") or "inactive")
+        if (
+            state == "error"
+            and (fault := trouble(operation.view, manager, "docker"))
+            and fault.has_lost_state
+        ):
+            return "has a damaged state"
         root = shlex.quote(data_root(operation, manager))
         identity = read_identity(operation, manager)
     except NoAnswer:

@@ -84,9 +84,8 @@ def configure(
         MachineError: the playbook or a restart failed. Run the same command again to continue.
     """
     outdated = Outdated()
-    may_restart = not any(
-        str(setting(operation.cluster, name, "docker_restart")).lower() in FALSE_WORDS
-        for name in names or operation.cluster.endpoints
+    may_restart = all(
+        _is_allowed(operation.cluster, n) for n in names or operation.cluster.endpoints
     )
     run_playbooks(
         operation.cluster,
@@ -109,6 +108,17 @@ def configure(
                 _finish(operation, node, wait)
     only_docker = {"install": "docker", "monitoring": "tls"}.get(playbook, playbook)
     restart_engines(operation, outdated.nodes, only_docker, wait=wait)
+
+
+def _is_allowed(cluster: Cluster, name: str) -> bool:
+    return str(setting(cluster, name, "docker_restart")).lower() not in FALSE_WORDS
+
+
+def require_allowed(cluster: Cluster, name: str, problem: str) -> None:
+    """Raise MachineError if the restart that repairs a problem is left to the user."""
+    if not _is_allowed(cluster, name):
+        hint = "run `provision bootstrap -e docker_restart=true` when its Docker may restart"
+        raise MachineError(f"{problem}, and docker_restart is off", host=name, hint=hint)
 
 
 def restart_engines(

@@ -25,7 +25,7 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import aftercare, backup, hold, pins, returning
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.data_homes import pin_to_data
-from provision.cluster.swarm.recover import force_new_cluster, has_leader, remove_members
+from provision.cluster.swarm.recover import force_new_cluster, forget, has_leader, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root, read_identity
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
@@ -108,6 +108,7 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
         MachineError: the first manager does not become the leader, or a node does not join.
     """
     node, about = plan.node, plan.about
+    forget(operation)
     if not plan.is_copied:
         operation.cluster.store.write_file(_marker_file(operation), _digest(content))
         copy_to(operation, node, content)

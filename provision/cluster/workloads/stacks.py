@@ -13,6 +13,7 @@ from provision import grouping
 from provision.access.homes import Homes
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView, Finding, NoAnswer
+from provision.agent.docker.convergence import has_ended_tasks
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -24,6 +25,7 @@ from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.operation import convert_no_answer
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.survey.preflight import lacking_features
+from provision.cluster.swarm.aftercare import start_stopped
 from provision.cluster.workloads.housing import Housing, needs_home
 from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack
@@ -114,21 +116,34 @@ def deploy(
             "with_registry_auth": options.with_registry_auth,
         }
     )
+    is_revived = not options.check and _revive(cluster, engine, stack, progress)
     task = ModuleTask(args, options.check, diff=True, emit=lambda text: progress(text.rstrip()))
     try:
         result = StackChange(task, engine).present()
     except ModuleFailed as failure:
         raise TaskFailed(failure.message, hint=_hint(engine, failure, stack.name)) from None
-    result["changed"] |= is_housed
+    result["changed"] |= is_housed or is_revived
     if not (options.check or options.detach):
         if waiting:
-            lines = "; ".join(str(replace(finding, hint="")) for finding in waiting)
-            raise TaskFailed(f"stack {stack.name} is deployed, but {lines}", hint=waiting[0].hint)
+            lines = "; ".join(
+                str(Finding(finding.node, finding.problem, finding.reason)) for finding in waiting
+            )
+            raise TaskFailed(f"stack {stack.name} is deployed, but {lines}", hint=waiting[0].advice)
         query = {"filters": {"label": [_label(stack.name)]}, "status": True}
         with SessionPool() as sessions, engine_errors():
             view = ready_view(cluster, engine, sessions)
             require_open_ports(view, engine.get("/services", query))
     return result
+
+
+def _revive(
+    cluster: Cluster, engine: Engine, stack: Stack, progress: Callable[[str], None]
+) -> bool:
+    """Start the stack's services that were stopped, and return whether there were any."""
+    with SessionPool() as sessions, engine_errors(), convert_no_answer():
+        rows = engine.get("/services", {"filters": {"label": [_label(stack.name)]}})
+        names = [row["Spec"]["Name"] for row in rows if has_ended_tasks(engine, row)]
+        return bool(names) and start_stopped(ready_view(cluster, engine, sessions), progress, names)
 
 
 def house(

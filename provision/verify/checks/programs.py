@@ -4,15 +4,26 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from provision.access import repairs
 from provision.access.repairs import Repair
-from provision.access.swarm import swarm_of
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.swarm import members, swarm_of
+from provision.access.view import (
+    CONNECTION_REFUSED,
+    TIMED_OUT,
+    Answer,
+    ClusterView,
+    Finding,
+    HttpRequest,
+    HttpResponse,
+    NoAnswer,
+    Node,
+    Nodes,
+)
 from provision.terminal import quantity
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import Check, check
@@ -23,10 +34,13 @@ MIN_FREE_MIB = 256
 _FULL_MIB = 16
 """With less than this, repairs fail."""
 
-_DAMAGED_LOG = re.compile(r"(?i)\bwal(pb)?\b|raft|snapshot|crc mismatch")
-_OTHER_CAUSE = re.compile(
-    r"(?i)no space|read-only|denied|in use|too many open|config|rpc error|deadline|timeout|removed"
+_DAMAGED_LOG = re.compile(
+    r"(?i)irreparable WAL|walpb:|crc mismatch|raft log corrupted|(WAL is|wal:) corrupt"
+    r"|wal: (snapshot|file) not found|failed to load any existing snapshots|log not found"
+    r"|cannot use none as id|state.commit \d+ is out of range"
 )
+_OUTSIDE_CAUSE = re.compile(r"no space|read-only|denied|in use|too many open|allocate memory")
+_PING = HttpRequest("http://localhost/_ping", socket="/var/run/docker.sock", timeout=3)
 
 
 def ask(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
@@ -69,18 +83,24 @@ class Trouble:
         """Return whether the node needs the cluster's state from other nodes."""
         if self.files:  # They explain the error.
             return "peers" in self.files.values()
-        return bool(_DAMAGED_LOG.search(self.reason)) and not _OTHER_CAUSE.search(self.reason)
+        return bool(_DAMAGED_LOG.search(self.reason)) and not _OUTSIDE_CAUSE.search(self.reason)
 
-    def others_have_quorum(self, view: ClusterView) -> bool:
-        for other in view.managers if self.program == "docker" else view.servers:
+    def can_rejoin(self, view: ClusterView) -> bool:
+        """Return whether the others have a quorum. A swarm also has to list the node.
+
+        Otherwise its state could be the only copy, or that of another swarm.
+        """
+        for other in self._others(view):
             with suppress(NoAnswer):
-                if other != self.node and (
-                    view.engine(other, "list the swarm's nodes").get("/nodes")
-                    if self.program == "docker"
-                    else consul_api.json(view, other, "/v1/status/leader", action="find the leader")
-                ):
+                if self.program == "docker":
+                    return self.node.name in {entry.name for entry in members(view, other)}
+                if consul_api.json(view, other, "/v1/status/leader", action="find the leader"):
                     return True
         return False
+
+    def _others(self, view: ClusterView) -> list[Node]:
+        peers = view.managers if self.program == "docker" else view.servers
+        return [node for node in peers if node != self.node]
 
     def finding(self, view: ClusterView) -> Finding:
         problem = (
@@ -104,10 +124,12 @@ class Trouble:
             yield repairs.by_hand(
                 f"correct {', '.join(paths)} or put a copy back, then run `provision bootstrap`"
             )
-        elif self.has_lost_state and not self.others_have_quorum(view):
-            if any(n != self.node for n in (view.managers if part == "swarm" else view.servers)):
-                yield repairs.provision("up", to="start the other nodes, if they are stopped")
-                yield repairs.provision("recover", part, to="continue with the state of the others")
+        elif self.has_lost_state and not self.can_rejoin(view):
+            if self._others(view):
+                yield repairs.provision("start", to="start the other nodes, if they are stopped")
+                yield repairs.provision(
+                    "recover", part, to="continue with the others, if they lack a quorum"
+                )
             units = "docker.socket docker" if part == "swarm" else "consul"
             folder = shlex.quote(self.folder)
             script = (
@@ -121,15 +143,53 @@ class Trouble:
                 else "`provision bootstrap` forms an empty Consul, and "
                 "`provision consul restore FILE` fills it"
             )
+            if self._others(view):
+                after = "`provision bootstrap` lets it join the others once they have a quorum"
             yield repairs.on_node(
                 name, "sh", "-c", script, to=f"set its state aside, after which {after}"
             )
             yield repairs.by_hand(f"put a copy of {self.folder} back")
         elif part == "swarm" and not (self.files or self.has_lost_state or self.is_expired):
-            if self.answers and self.others_have_quorum(view):
+            if self.answers and self._others(view):
                 return  # It can leave and join again.
             yield repairs.by_hand("correct what Docker reports, then run `provision bootstrap`")
             yield repairs.provision("up", to="write provision's settings for Docker again")
+        elif _OUTSIDE_CAUSE.search(self.reason) and not self.files:
+            yield repairs.by_hand("correct what Consul reports, then run `provision bootstrap`")
+
+
+@dataclass(frozen=True, slots=True)
+class _WithoutEngines:
+    """Implement ``Nodes``, but refuse requests to the Engines of some nodes at once."""
+
+    nodes: Nodes
+    failed: Collection[str]
+
+    def run(self, node: str, command: str, stdin: str = "") -> Answer:
+        return self.nodes.run(node, command, stdin)
+
+    def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        return self.nodes.probe(node, function, arguments)
+
+    def request(self, node: str, request: HttpRequest) -> HttpResponse:
+        if request.socket and node in self.failed:
+            return HttpResponse(0, error=CONNECTION_REFUSED)
+        return self.nodes.request(node, request)
+
+
+def without_failed_engines(view: ClusterView) -> ClusterView:
+    """Return a view that does not wait for Engines that cannot start. Their sockets stay open."""
+    failed = set()
+
+    def ping(node: Node) -> tuple[()]:
+        if view.access.request(node.name, _PING).error == TIMED_OUT:
+            facts = ask(view, node, "examine", "docker")
+            if facts["reason"] or facts["files"]:
+                failed.add(node.name)
+        return ()
+
+    view.for_each(view.nodes, ping)
+    return replace(view, access=_WithoutEngines(view.access, failed)) if failed else view
 
 
 def trouble(view: ClusterView, node: Node, program: str) -> Trouble | None:

@@ -31,13 +31,12 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         if ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))):
             continue  # The check of the data says more.
         ended = task_history.ended(spec, tasks)
-        stopped = [task for task in ended if task_history.was_stopped(view, task)]
+        stopped = [task_history.was_stopped(view, task) for task in ended]
         unfinished = [
             task
-            for task in ended
-            if task in stopped
-            or task["Status"]["State"] != "complete"
-            or task_history.is_server(spec)
+            for task, was_stopped in zip(ended, stopped, strict=True)
+            if task["Status"]["State"] != "complete"
+            or (task_history.is_server(spec) if was_stopped is None else was_stopped)
         ]
         running += len(ended) - len(unfinished)
         if running >= desired:
@@ -47,7 +46,7 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
             f"service {name}", f"runs {running} of {desired} replicas", _reason(tasks)
         )
         if unfinished:
-            yield _not_restarted(view, spec, finding, was_stopped=bool(stopped))
+            yield _not_restarted(view, spec, finding, was_stopped=any(stopped))
         else:
             listing = repairs.provision("docker service ps", name, to="see why, if this lasts")
             yield replace(finding, hint=f"run `{listing.line}`", choices=(listing,))

@@ -60,16 +60,18 @@
     group: consul
     mode: "0640"
 
-# The cluster cannot become healthy before this restart, and loses nothing through it.
-- name: Stop an agent whose configuration keeps it out of the cluster
+# The cluster cannot become healthy before this restart. A majority of the servers stays up.
+- name: Stop a server whose configuration keeps it out of the cluster
   ansible.builtin.systemd_service:
     name: consul
     state: stopped
     daemon_reload: true
+  vars:
+    consul_sound: "{{ consul_statuses | selectattr('server') | selectattr('leader') | map(attribute='host') | list }}"
   when:
-    - not consul_is_kept and consul_stage == consul_stages | first
+    - consul_is_server and not consul_is_kept and consul_stage == consul_stages | first
     - (consul_prepared.stdout | from_json).outdated
-    - consul_leaders | length > 0 and (consul_status.leader | length == 0 or consul_status.stage | int < consul_stage | int - 1)
+    - inventory_hostname not in consul_sound and 2 * consul_sound | length > groups['consul_servers'] | length
 
 - name: Start the servers
   ansible.builtin.import_tasks: start.yml

@@ -89,6 +89,8 @@ class Agent:
         """Return whether the role configured this agent, even if its files were edited since."""
         if CONFIG in self.files and is_own_config(self.files[CONFIG]):
             return True
+        if JOIN in self.files and not self.files.get(CONFIG, "-").strip("\0"):  # after a power cut
+            return True
         is_described = "data_dir" in self.settings and JOIN not in self.files
         return self.unit == UNIT.name and is_own_unit(read(UNIT)) and not is_described
 
