@@ -254,8 +254,8 @@ class Homes:
         identity = max(started, key=lambda task: task["CreatedAt"])["NodeID"] if started else ""
         return next((name for name, row in self.entries if row["ID"] == identity), "")
 
-    def obstacle(self, home: Home, copies: Copies) -> Finding | None:
-        """Return why a service cannot run with its data, or None."""
+    def obstacle(self, home: Home, copies: Copies, up: Collection[str] = ()) -> Finding | None:
+        """Return why a service cannot run with its data. Nodes in ``up`` run without Docker."""
         row = next((row for _, row in self.labeled(home.service)), None)
         if home.node in copies and not home.is_on(home.node, copies):
             way = repairs.provision("cluster home", home.service, to="list other copies")
@@ -263,7 +263,7 @@ class Homes:
         if row is None and home.node not in (*copies, *dict(self.entries)):
             return home.finding("that node is not in the swarm")
         if row is None or row["Status"]["State"] == "down":
-            if home.node in copies:
+            if home.node in (*copies, *up):
                 return home.finding("that node is not ready for it", repairs.BOOTSTRAP)
             return home.finding("that node is down", repairs.provision("up", to="start the node"))
         if row["Spec"]["Availability"] == "drain":
@@ -279,4 +279,6 @@ class Homes:
         homes = [home for home in self.in_use() if replicas(self.specs[home.service])]
         nodes = [node for node in view.nodes if any(home.node == node.name for home in homes)]
         copies = find_copies(replace(view, nodes=nodes), {s for home in homes for s in home.data})
-        return {home.service: finding for home in homes if (finding := self.obstacle(home, copies))}
+        up = [n.name for n in nodes if n.name not in copies and not view.check_connection(n)]
+        findings = {home.service: self.obstacle(home, copies, up) for home in homes}
+        return {service: finding for service, finding in findings.items() if finding}

@@ -93,7 +93,8 @@ def _show(status: Status, options: Settings) -> None:
         steps([repair])
         return
     if not status.healthy:
-        paragraph("no command repairs this without your decision; the failures name the choices")
+        steps([("provision status", "look again once tasks have started, or you have decided")])
+        return
     node = status.nodes[0].name
     commands = [
         (f"provision ssh {node}", "open a shell on a node"),

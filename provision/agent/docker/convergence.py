@@ -122,8 +122,8 @@ class Watch:
             ):
                 name = service["Spec"]["Name"]
                 raise ModuleFailed(
-                    f"a task of service {name} has ended, and its restart policy leaves it so"
-                    + _reasons(self._engine, [service]),
+                    f"a task of service {name} has ended, and its restart policy leaves it so; "
+                    f"`docker service update --force {name}` on a manager starts it again",
                     service=name,
                 )
 

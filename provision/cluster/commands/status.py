@@ -243,7 +243,10 @@ def status(workspace: Path, name: str) -> Status:
             results = pool.map(lambda check: _check(view, check), all_checks)
             rows = ask_nodes(view, rows)
             listed_services, port_checks = listing.result()
-            checks = _without_unformed([*results, *port_checks], rows[0].unformed)
+            checks = list(results)
+            if _finished(listed_services, checks):  # They may have started since they were listed.
+                listed_services, port_checks = _list_services(view)
+            checks = _without_unformed([*checks, *port_checks], rows[0].unformed)
             needs_repair = any(
                 check.findings and remedies.is_repairable(check.name) for check in checks
             )
@@ -264,11 +267,25 @@ def status(workspace: Path, name: str) -> Status:
         checks,
         certificates,
         origin,
-        warnings,
+        [*warnings, *_finished(listed_services, checks)],
         listed_services,
         unfinished,
         LastBackup.read(cluster.store),
     )
+
+
+def _finished(
+    listed: Sequence[published.Service] | None, checks: Sequence[CheckStatus]
+) -> list[str]:
+    """Return a warning per service that lacks tasks, although all checks pass."""
+    return [
+        f"service {service.name} has exited with 0, so it counts as finished; "
+        f"`{services.start_again(service.name).line}` starts it again"
+        for service in listed or ()
+        if service.running < service.desired
+        and not service.mode.endswith("job")
+        and not any(check.findings for check in checks)
+    ]
 
 
 def _list_services(view: ClusterView) -> tuple[list[published.Service] | None, list[CheckStatus]]:

@@ -46,6 +46,7 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
             f"service {name}", f"runs {running} of {desired} replicas", _reason(tasks)
         )
         if unfinished:
+            finding = replace(finding, reason=_reason([dict(task) for task in unfinished]))
             yield _not_restarted(view, spec, finding, was_stopped=any(stopped))
         else:
             listing = repairs.provision("docker service ps", name, to="see why, if this lasts")
@@ -60,9 +61,7 @@ def _not_restarted(
     finding = replace(
         finding, reason=f"{reason}, and its restart policy does not replace it", is_final=True
     )
-    start = repairs.provision(
-        "docker service update --force --no-resolve-image --detach", name, to="start it again"
-    )
+    start = start_again(name)
     is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in homes.constraints(spec))
     is_tied |= homes.has_home(spec) or "provision.pinned" in (spec.get("Labels") or {})
     if homes.data_of(spec) and homes.replicas(spec) and len(view.nodes) > 1 and not is_tied:
@@ -71,6 +70,11 @@ def _not_restarted(
     if was_stopped and spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "on-failure":
         return replace(finding, repair=start)
     return replace(finding, choices=(_logs(name), start))
+
+
+def start_again(service: str) -> repairs.Repair:
+    words = "docker service update --force --no-resolve-image --detach"
+    return repairs.provision(words, service, to="start it again")
 
 
 def _logs(service: str) -> repairs.Repair:

@@ -13,6 +13,10 @@ from provision.verify.checks.base import Check, check
 
 ENGINE_PORT = 2376
 
+_IS_CUT_SHORT = (
+    "f=/etc/systemd/system/docker.socket.d/tls.conf; [ ! -e $f ] || grep -q = $f || echo cut"
+)
+
 WARN_DAYS = 14
 """Certificates that expire within this many days fail the check. `up` renews them earlier."""
 
@@ -41,6 +45,8 @@ def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
                 hint="run `provision up`, which restarts its Docker",
                 repair=repairs.UP,
             )
+        if "cut" in view.run(node, "sh", "-c", _IS_CUT_SHORT).stdout.split():
+            yield Finding(node.name, "has lost the setting of Docker's port", repair=repairs.UP)
         return
     if error := port.get("error"):
         yield Finding(

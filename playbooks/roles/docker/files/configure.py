@@ -71,6 +71,7 @@ class Node:
     def _own_files(self, is_earlier, has_authority):
         recorded = self.record.get("files", {})
         paths = {path for path, digests in recorded.items() if digest(read(path)) in digests}
+        paths.update(path for path in recorded if _is_cut_short(path))
         if is_earlier or has_authority or paths.intersection(CERTIFICATES):
             paths.update(CERTIFICATES)
         if is_earlier:
@@ -226,6 +227,12 @@ def _free_name(node, path):
 def _is_same(path, text):
     """Return whether a file has this text. A comment is no reason to restart Docker."""
     return re.sub(r"(?m)^#.*\n", "", read(path)) == re.sub(r"(?m)^#.*\n", "", text)
+
+
+def _is_cut_short(path):
+    """Return whether a power cut has left too little of a file for it to be anybody's setting."""
+    text = read(path)
+    return text is not None and ("-----END" if path in CERTIFICATES else "=") not in text
 
 
 def _is_original(node):
