@@ -161,6 +161,8 @@ def of_consul(data: str, node: Dict[str, Any]) -> List[File]:
         File(data + "/checks/*", _is_json, loss="the registration of one check"),
         File(data + "/raft/raft.db", is_database, "peers"),
         File(data + "/raft/wal/*.db", is_database, "peers"),
+        File(data + "/raft/wal/*.db", lambda path: b"wal-meta" in _read(path), "peers"),
+        File(data + "/raft/wal/*.wal", lambda path: os.path.getsize(path) > 0, "peers"),
     ]
 
 

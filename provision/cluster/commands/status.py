@@ -77,6 +77,8 @@ def repair(
         origin: the source of an imported cluster, which only its home can repair.
         findings: the findings of these checks, each with its check's name.
     """
+    if origin:  # What looks like a decision may only be an outdated list of nodes.
+        findings = ()
     findings = findings or [(name, Finding("", "")) for name in failed]
     step = _repair_at_home(nodes, failed, [remedies.completed(*entry) for entry in findings])
     if step is None or origin is None:

@@ -54,3 +54,14 @@
   delay: "{{ 0.2 }}"  # a template, because ansible-lint takes only whole numbers
   run_once: true
   delegate_to: "{{ swarm_manager }}"
+
+# A node that repeats its request for a certificate leaves such a member behind, even if its join succeeds.
+- name: Find members without a name
+  ansible.builtin.set_fact:
+    swarm_lost: "{{ swarm_members.nodes | rejectattr('Description.Hostname', 'defined') | list }}"
+  run_once: true
+
+- name: Remove members without a name
+  ansible.builtin.include_tasks: remove_lost.yml
+  run_once: true
+  when: swarm_lost | length > 0
