@@ -15,6 +15,7 @@ import dataclasses
 import hashlib
 import json
 import re
+import secrets
 import urllib.error
 import urllib.request
 from collections.abc import Mapping, Sequence
@@ -229,7 +230,9 @@ def bake(
             return Baked(cached, is_new=False)
         remove_abandoned(workspace)
         progress("", "installing Docker and Consul once, on a temporary node")
-        cluster = _temporary_cluster(workspace, f"bake-{tag}", release, options, engine)
+        # A node that could not be removed may have lost its identity, so it must not be reused.
+        name = f"bake-{tag}-{secrets.token_hex(2)}"
+        cluster = _temporary_cluster(workspace, name, release, options, engine)
         try:
             with cluster.store.lock():
                 _install(cluster, software, roles, progress, subscribers)

@@ -152,8 +152,8 @@ def test_clusters_with_the_same_settings_install_once(
 ) -> None:
     assert [line for run in runs for line in run.lines].count(INSTALLING) == 1
     assert _image(engine, runs[1]) == image
-    temporary = f"{CLUSTER}=bake-{image.removesuffix('-fallback').rpartition('-')[2]}"
-    assert engine.client.containers.list(all=True, filters={"label": temporary}) == []
+    temporary = f"bake-{image.removesuffix('-fallback').rpartition('-')[2]}"
+    assert engine.client.containers.list(all=True, filters={"name": temporary}) == []
 
 
 def test_nodes_from_the_image_need_only_configuration(runs: list[Run]) -> None:
