@@ -30,6 +30,7 @@ from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import docker_tls
 from provision.cluster.down import down
+from provision.cluster.gate.caller import Caller, calling
 from provision.cluster.model.declaration import MIN_MEMORY
 from provision.cluster.model.request import ClusterRequest, apply
 from provision.cluster.project.project_roles import copies_for
@@ -254,7 +255,8 @@ def remove_abandoned(workspace: Path | None = None) -> None:
     """Remove temporary nodes, except those of running processes."""
     workspace = workspace or cache_directory() / "bake"
     for name in ClusterStore.names(workspace):
-        with suppress(ProvisionError):  # The node may be in use. The next run tries again.
+        # The node belongs to no project. If it is in use, the next run tries again.
+        with calling(Caller()), suppress(ProvisionError):
             down(workspace, name, progress=lambda machine, line: None)
 
 
