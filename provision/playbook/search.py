@@ -77,8 +77,10 @@ def find_role(
     folders = [base / "roles", *roles_path, *(role.path.parent for role in parents), base]
     folders = list(dict.fromkeys(folders))
     for folder in folders:
-        if (folder / name).is_dir():
-            return folder / name, None
+        # As in Ansible, `..` leads out of the folder `roles` even if that does not exist.
+        for path in (folder / name, Path(os.path.realpath(folder / name))):
+            if path.is_dir():
+                return path, None
     if collection:
         path = installed.find(collection)
         raise MissingFile(
