@@ -170,16 +170,10 @@ def skipped_by(condition: Any) -> Result:
 
 
 def skipped_in_check_mode(spec: Spec) -> Result:
-    """Return the result of a module that does not support check mode.
-
-    The result has every key that the module returns, so that later conditions can use them.
-    """
-    result: Result = {}
-    for name, _ in spec.returns:
-        result[name] = 0 if name == "rc" else [] if name.endswith("_lines") else ""
-    result.update(
-        changed=False,
-        skipped=True,
-        msg=f"{spec.name} cannot predict its changes, so it is skipped in check mode",
-    )
-    return result
+    """Return the result of a module that does not support check mode."""
+    return {
+        "changed": False,
+        "skipped": True,
+        "failed": False,
+        "msg": f"{spec.name} cannot predict its changes, so it is skipped in check mode",
+    }

@@ -11,8 +11,7 @@ from provision.runner.outcome import Result, add_lines
 
 def run(context: TaskContext) -> Result:
     if context.check:
-        output = {"rc": 0, "stdout": "", "stderr": ""}
-        return {"changed": False, "skipped": True, "failed": False, **output}
+        return {"changed": False, "skipped": True, "failed": False}
     command = context.args["free_form"]
     if context.args["executable"]:
         command = f"{shlex.quote(context.args['executable'])} -c {shlex.quote(command)}"

@@ -32,7 +32,7 @@ def run(context: TaskContext) -> Result:
                 "msg": f"{args[option]} {state}, matching {option} option",
             }
     if context.check:
-        result: Result = {"rc": 0, "stdout": "", "stderr": "", "changed": True}
+        result: Result = {"changed": True}
         if args["creates"] is None and args["removes"] is None:
             result.update(changed=False, skipped=True, msg="a script is not run in check mode")
         return result
