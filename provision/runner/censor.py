@@ -21,15 +21,17 @@ class Censor:
         secrets: Strings to hide wherever they occur.
         arguments: The arguments of the last module call, shown with ``-vvv``.
         always_shown: The console shows the results even without ``-v``.
+        shows_diff: The task runs in diff mode. Some modules return a diff without it.
     """
 
-    __slots__ = ("_verbosity", "always_shown", "arguments", "no_log", "secrets")
+    __slots__ = ("_verbosity", "always_shown", "arguments", "no_log", "secrets", "shows_diff")
 
     def __init__(self, verbosity: int) -> None:
         self.no_log = False
         self.secrets: list[str] = []
         self.arguments: Mapping[str, Any] = {}
         self.always_shown = False
+        self.shows_diff = True
         self._verbosity = verbosity
 
     def add_secrets(self, secrets: Sequence[str]) -> None:
@@ -50,6 +52,8 @@ class Censor:
             # Leave out a file's content, which may hold secrets. Users can see it with --diff.
             args = {name: arg for name, arg in self.arguments.items() if name != "content"}
             result = {**result, "invocation": {"module_args": args}}
+        if not self.shows_diff:
+            result = _without_diff(result)
         shown = dict(hide_values(result, self.secrets))
         if self.always_shown:
             shown[ALWAYS_SHOWN] = True
@@ -64,6 +68,13 @@ class Censor:
     def text(self, text: str) -> str:
         """Return a module's output without secrets. With ``no_log``, output is not published."""
         return str(hide_values(text, self.secrets))
+
+
+def _without_diff(result: Mapping[str, Any]) -> dict[str, Any]:
+    shown = {key: value for key, value in result.items() if key != "diff"}
+    if isinstance(items := shown.get("results"), list):
+        shown["results"] = [_without_diff(i) if isinstance(i, Mapping) else i for i in items]
+    return shown
 
 
 def hide_values(value: Any, secrets: Sequence[str]) -> Any:

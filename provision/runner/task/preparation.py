@@ -104,6 +104,8 @@ class TaskPreparation:
             delegate=self.delegate.name if self.delegate else None,
             censor=self.censor,
         )
+        # In the result of `debug`, "diff" is the name of a variable.
+        self.censor.shows_diff &= context.diff or task.action == "debug"
         if settings.environment:
             gathers_facts = task is self._play.gather_facts
             warn = self._play.run.warn
