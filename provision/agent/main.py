@@ -266,7 +266,8 @@ def execute(
         try:
             if timeout:
                 signal.setitimer(signal.ITIMER_REAL, timeout, ALARM_INTERVAL)
-            return _run_module(message, blob, emit)
+            with _environment(message.get("env") or {}):
+                return _run_module(message, blob, emit)
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
     except TaskTimeout:
@@ -342,6 +343,24 @@ def _run_module(
     if warnings:
         result = dict(result, warnings=[*result.get("warnings", ()), *warnings])
     return {"result": result}, task.reply_blob
+
+
+@contextlib.contextmanager
+def _environment(variables: Dict[str, str]) -> Iterator[None]:
+    """Set a task's variables in this process, for $NAME and ~ in paths, and for NETRC or PATH."""
+    variables = {name: value for name, value in variables.items() if name != protocol.OPEN_FILES}
+    previous = {name: os.environ.get(name) for name in variables}
+    try:
+        for name, value in variables.items():
+            with contextlib.suppress(ValueError, OSError):  # Starting a program reports it.
+                os.environ[name] = value
+        yield
+    finally:
+        for name, old_value in previous.items():
+            if old_value is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = old_value
 
 
 @contextlib.contextmanager
