@@ -2,18 +2,21 @@
 
 A module that uses Ansible's Python library comes as a zip with everything it imports. It is kept
 in ``~/.cache/provision/modules-HASH``, like the agent itself. Any other module is a program that
-is sent with each call. The first kind reads its parameters from stdin, the second kind from a
-file that only its user can read.
+is sent with each call. The first kind is forked from a server that has the library imported; see
+``foreign_start``. The second kind reads its parameters from a file that only its user can read.
 """
 
 from __future__ import annotations
 
 import json
 import os
+import resource
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from typing import Any, Dict, List, Optional, Set, Tuple
 
 from provision.agent import loader, process
@@ -23,6 +26,8 @@ from provision.agent.task import ModuleTask
 MAX_UNUSED_SECONDS = 30 * 24 * 3600
 """Seconds to keep a module's folder after its last use."""
 PREFIX = "modules-"
+MAX_SERVERS = 4
+"""How many idle servers are kept. Each `environment` needs its own."""
 
 SPEC = Spec(
     name="foreign",
@@ -32,6 +37,7 @@ SPEC = Spec(
         Param("name", "The module's import name."),
         Param("bundle", "The hash of its files."),
         Param("checksum", "Their checksum, once unpacked."),
+        Param("library", "The hash of the files that it shares with other modules."),
         Param("params", "Its parameters.", type="dict", secret=True),
         Param("interpreter", "Words before the program's name.", type="list", elements="str"),
         Param("arguments", "The content of the program's argument file.", secret=True),
@@ -45,34 +51,86 @@ SPEC = Spec(
 )
 
 _intact: Set[str] = set()
+_servers: Dict[int, Dict[str, subprocess.Popen[bytes]]] = {}
+"""The idle servers by the ID of their parent, because background jobs inherit this variable."""
 
 
 def run(task: ModuleTask) -> Dict[str, Any]:
     private_folder = tempfile.mkdtemp(prefix="provision-")
-    temporary = None
+    temporary, command = None, [sys.executable]
     try:
         if task.args["name"] is None:
-            command, stdin = _program(task, private_folder), None
+            command = _program(task, private_folder)
+            rc, stdout, stderr = process.run(command, None, None, task.env, None, lambda text: None)
         else:
             folder, temporary = _folder(task)
             if folder is None:
                 return {"changed": False, "need_content": True}
-            params = dict(task.args["params"], _ansible_tmpdir=private_folder)
-            command = [sys.executable, folder]
-            stdin = json.dumps({"name": task.args["name"], "params": params})
-        try:
-            rc, stdout, stderr = process.run(
-                command, None, stdin, task.env, None, lambda text: None
-            )
-        except OSError as error:
-            raise task.fail(
-                "cannot run {}: {}".format(command[0], error.strerror or error), rc=2
-            ) from None
+            rc, stdout, stderr = _fork(task, folder, private_folder)
+    except OSError as error:
+        raise task.fail(
+            "cannot run {}: {}".format(command[0], error.strerror or error), rc=2
+        ) from None
     finally:
         for path in (private_folder, temporary):
             if path:
                 shutil.rmtree(path, ignore_errors=True)
     return {"changed": False, "rc": rc, "module_stdout": stdout, "module_stderr": stderr}
+
+
+def _fork(task: ModuleTask, folder: str, private_folder: str) -> Tuple[int, str, str]:
+    """Run a module in a child of a server, and return (exit status, stdout, stderr)."""
+    params = dict(task.args["params"], _ansible_tmpdir=private_folder)
+    request = json.dumps({"name": task.args["name"], "folder": folder, "params": params})
+    idle = _servers.setdefault(os.getpid(), {})
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    key = repr((task.args.get("library") or folder, sorted(task.env.items()), limit))
+    for _ in range(3):
+        server = idle.pop(key, None) or subprocess.Popen(
+            [sys.executable, folder],
+            env=dict(os.environ, **task.env),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
+        answer = None
+        try:
+            answer = _ask(server, request)
+        finally:
+            if answer is None:
+                _stop(server)
+        if answer is not None:
+            idle[key] = server
+            if len(idle) > MAX_SERVERS:
+                _stop(idle.pop(next(iter(idle))))
+            return answer
+    # Python does not start in this environment. Without a request, it only says why.
+    return process.run([sys.executable, folder], None, None, task.env, None, lambda text: None)
+
+
+def _ask(server: subprocess.Popen[bytes], request: str) -> Optional[Tuple[int, str, str]]:
+    """Return a server's answer, or None if the server has ended before the module began."""
+    assert server.stdin is not None
+    assert server.stdout is not None
+    with suppress(BrokenPipeError):
+        server.stdin.write(request.encode("ascii") + b"\n")
+        server.stdin.flush()
+    for line in server.stdout:
+        if line.strip().isdigit():  # sitecustomize may have printed other lines
+            with process.supervised(int(line)):
+                answer = server.stdout.readline()
+                if not answer.endswith(b"\n"):
+                    raise OSError("it was killed while the module ran")
+            rc, stdout, stderr = json.loads(answer)
+            return rc, stdout, stderr
+    return None
+
+
+def _stop(server: subprocess.Popen[bytes]) -> None:
+    with suppress(BrokenPipeError), server:
+        if server.poll() is None:
+            process.kill_tree(server.pid)
 
 
 def _program(task: ModuleTask, private_folder: str) -> List[str]:

@@ -1,32 +1,140 @@
-"""Start a module that was written for Ansible's library. Runs on nodes as ``python3 FOLDER``.
+"""Run modules that were written for Ansible's library. Runs on nodes as ``python3 FOLDER``.
 
-This file is the ``__main__`` of a folder with the module and everything it imports. It reads the
-request from stdin, so that no parameter is on a command line or in a file. The library gets the
-parameters in the same way as in ``ansible.module_utils.testing``.
+This file is the ``__main__`` of a folder with a module and everything it imports. It imports the
+library once, and forks for each request, so that no state passes from one task to the next.
+
+A request is a line of JSON on stdin, so that no parameter is on a command line or in a file. Two
+lines answer it: the ID of the module's process, and its exit status and output. The library gets
+the parameters in the same way as in ``ansible.module_utils.testing``.
 """
 
 from __future__ import annotations
 
+import atexit
+import gc
 import importlib
+import io
 import json
 import os
 import runpy
+import site
 import sys
+import tempfile
 import traceback
-from typing import Any
+from contextlib import suppress
+from typing import IO, Any, Dict, List, NoReturn
+
+_BASIC = "ansible.module_utils.basic"
+_SYSTEM_FILES = ("/etc/ld.so.cache", "/etc/localtime", "/etc/nsswitch.conf", "/usr/lib/locale")
+"""What a process reads once, apart from Python's own folders."""
+_BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
+_PRELOADED = (
+    "argparse", "base64", "configparser", "csv", "ctypes", "decimal", "difflib", "email", "glob",
+    "gzip", "hmac", "http", "ipaddress", "logging", "pathlib", "pkgutil", "socket", "tarfile",
+    "urllib", "uuid", "xml", "zipfile",
+)  # fmt: skip
+"""Standard packages that stay imported once a module has needed them."""
 
 
 def main() -> None:
-    request = json.loads(sys.stdin.buffer.read().decode("ascii"))
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    basic: Any = importlib.import_module("ansible.module_utils.basic")
-    basic._ANSIBLE_ARGS = json.dumps({"ANSIBLE_MODULE_ARGS": request["params"]}).encode("ascii")
-    basic._ANSIBLE_PROFILE = "legacy"
+    requests, replies = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    with open(os.devnull, "r+b") as null:
+        os.dup2(null.fileno(), 0)
+        os.dup2(null.fileno(), 1)
+    installation = _installation()
+    gc.disable()
+    _preload([_BASIC, "ansible.module_utils._internal._json._profiles._module_legacy_c2m"])
+    _preload(["ansible.module_utils._internal._json._profiles._module_legacy_m2c"])
+    for line in requests:
+        if _installation() != installation:
+            return  # A task has installed something, so the agent starts a new process.
+        with _buffer() as stdout, _buffer() as stderr, _buffer() as imports:
+            child = os.fork()
+            if not child:
+                os.setsid()
+                _send(replies, os.getpid())
+                requests.close()
+                replies.close()
+                os.dup2(stdout.fileno(), 1)
+                os.dup2(stderr.fileno(), 2)
+                _run_and_exit(json.loads(line), imports)
+            status = os.waitpid(child, 0)[1]
+            rc = os.WEXITSTATUS(status) if os.WIFEXITED(status) else -os.WTERMSIG(status)
+            _send(replies, [rc, _read(stdout), _read(stderr)])
+            _preload(_read(imports).split())
+
+
+def _installation() -> Dict[str, int]:
+    """Return the times of change of what decides the result of an import."""
+    folders = [*sys.path[1:], *getattr(site, "getsitepackages", list)(), site.USER_SITE or ""]
+    times = {}
+    for path in (sys.executable, *folders, *_SYSTEM_FILES):
+        with suppress(OSError):
+            info = os.stat(path)
+            times[path] = info.st_ctime_ns + info.st_ino
+    return times
+
+
+def _preload(names: List[str]) -> None:
+    for name in names:
+        with suppress(Exception, SystemExit):  # The module's own import reports the error.
+            importlib.import_module(name)
+    sys.stdout.flush()
+    gc.freeze()  # Otherwise, a collection in the child would copy all pages.
+
+
+def _buffer() -> IO[bytes]:
+    """Return a file without a name. Unlike a pipe, background processes may keep it open."""
+    with suppress(AttributeError, OSError):  # Python 3.7 and macOS have no files in memory.
+        return open(os.memfd_create("output"), "w+b", 0)
+    return tempfile.TemporaryFile(buffering=0)
+
+
+def _read(file: IO[bytes]) -> str:
+    file.seek(0)
+    return file.read().decode("utf-8", "surrogateescape")
+
+
+def _send(replies: IO[bytes], value: Any) -> None:
+    replies.write(json.dumps(value).encode("ascii") + b"\n")
+    replies.flush()
+
+
+def _run_and_exit(request: Dict[str, Any], imports: IO[bytes]) -> NoReturn:
+    """Run a module, and end as Python would, but without taking the library apart."""
+    status, inherited = 1, len(sys.modules)
+    try:
+        gc.enable()
+        status = _run(request)
+        if "threading" in sys.modules:
+            sys.modules["threading"]._shutdown()
+        atexit._run_exitfuncs()
+        unclosed = [value for value in gc.get_objects() if type(value) in _BUFFERED]
+        for file in (*unclosed, sys.stdout, sys.stderr):
+            with suppress(OSError, ValueError):
+                file.flush()
+        gc.collect()
+        names = list(sys.modules)[inherited:]
+        imports.write(" ".join(n for n in names if n.partition(".")[0] in _PRELOADED).encode())
+    finally:
+        os._exit(status)
+
+
+def _run(request: Dict[str, Any]) -> int:
+    _use_folder(request["folder"])
     # Modules that restart themselves with another Python read these names.
     names = {"_module_fqn": request["name"], "_modlib_path": sys.path[0]}
     try:
+        basic: Any = importlib.import_module(_BASIC)
+        basic._ANSIBLE_ARGS = json.dumps({"ANSIBLE_MODULE_ARGS": request["params"]}).encode("ascii")
+        basic._ANSIBLE_PROFILE = "legacy"
         runpy.run_module(request["name"], init_globals=names, run_name="__main__", alter_sys=True)
-    except Exception as error:  # noqa: BLE001 - the module may raise anything, and the result reports it
+    except SystemExit as error:
+        if error.code is None or isinstance(error.code, int):
+            return (error.code or 0) & 0xFF
+        sys.stderr.write("{}\n".format(error.code))
+        return 1
+    except BaseException as error:  # noqa: BLE001 - the module may raise anything, and the result reports it
         trace = error.__traceback__ and error.__traceback__.tb_next
         while trace and "runpy" in trace.tb_frame.f_code.co_filename:
             trace = trace.tb_next
@@ -34,7 +142,18 @@ def main() -> None:
         message = "Task failed: Module failed: {} ({})".format(error, type(error).__name__)
         result = {"failed": True, "msg": message, "exception": text}
         sys.stdout.write("\n" + json.dumps(result) + "\n")
-        sys.exit(1)
+        return 1
+    return 0
+
+
+def _use_folder(folder: str) -> None:
+    """Import from another module's folder, which has the same files as are imported already."""
+    first, sys.path[0] = sys.path[0], folder
+    for name in sys.modules if folder != first else ():
+        if name.startswith("ansible"):
+            paths = vars(sys.modules[name]).get("__path__")
+            if isinstance(paths, list):
+                paths[:] = [path.replace(first, folder, 1) for path in paths]
 
 
 if __name__ == "__main__":

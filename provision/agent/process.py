@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import selectors
 import signal
@@ -75,6 +76,21 @@ def run(
             if pipe is not None:
                 pipe.close()
     return child.returncode, stdout.text(), stderr.text()
+
+
+@contextlib.contextmanager
+def supervised(pid: int) -> Iterator[None]:
+    """Kill a process group that another process has started, if the block or the agent fails."""
+    with _lock:
+        _running.add(pid)
+    try:
+        yield
+    except BaseException:
+        kill_tree(pid)
+        raise
+    finally:
+        with _lock:
+            _running.discard(pid)
 
 
 class _Capture:

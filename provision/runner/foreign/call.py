@@ -40,6 +40,7 @@ def run(context: TaskContext) -> Result:
             "name": program.name,
             "params": params,
             "bundle": program.payload.name,
+            "library": program.library,
             "checksum": program.payload.checksum,
         }
         # A background job cannot ask for the content later.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,6 +13,9 @@ from provision.installed_ansible import InstalledAnsible
 from provision.playbook.collections import BUILTIN, Collections, follow_redirects
 
 _ROOTS = ("ansible", "ansible_collections")
+_NAMES = r"[ \t]*(\((?:#.*|[^)#])*+\)|[^\n#;]*)"
+_FROM = re.compile(rf"from[ \t]*(\.+|(?=ansible))([\w.]*)[ \t]*import\b{_NAMES}")
+_IMPORT = re.compile(r"import[ \t]([^\n#;]*ansible[^\n#;]*)")
 _ALIAS = """import sys
 import {target}
 sys.modules[__name__] = sys.modules["{target}"]
@@ -46,8 +50,26 @@ def _imported(source: bytes, package: str) -> Iterator[str]:
             yield from (f"{base}.{alias.name}" for alias in node.names)
 
 
+@functools.cache
+def mentioned(source: bytes, package: str) -> tuple[str, ...]:
+    """Return at least those names of ``imported`` that belong to Ansible, without parsing.
+
+    Parsing the library would take longer than most playbooks. Names from comments do no harm.
+    """
+    text = re.sub(r"\\\r?\n", " ", source.decode("utf-8", "replace"))
+    names = re.findall(r"\bansible\w*(?:\.\w+)*", " ".join(_IMPORT.findall(text)))
+    parents = package.split(".")
+    for dots, module, members in _FROM.findall(text):
+        words = parents[: len(parents) - len(dots) + 1] if dots else []
+        base = ".".join([*words, *filter(None, module.split("."))])
+        names += [base, *(f"{base}.{name}" for name in re.findall(r"#.*|(\w+)", members) if name)]
+    return tuple(dict.fromkeys(names))
+
+
 def uses_ansible(source: bytes, package: str) -> bool:
     """Return whether a module uses Ansible's Python library."""
+    if re.search(rb"\nfrom ansible\.module_utils\.basic import ", source):
+        return True
     try:
         return any(name.split(".")[0] in _ROOTS for name in imported(source, package))
     except (SyntaxError, ValueError):
@@ -81,6 +103,8 @@ class Closure:
             return
         for count in range(1, len(words) + 1):
             self._add_file(".".join(words[:count]))
+            if "/".join(words[:count]) + ".py" in self.files:
+                break  # The rest is a name in this module.
 
     def add_source(self, name: str, source: bytes, *, package: bool = False) -> None:
         """Add a module with this source, and everything that it imports."""
@@ -90,11 +114,8 @@ class Closure:
         self.files[path] = source
         parent = name if package else name.rpartition(".")[0]
         self.add(parent)
-        try:
-            for imported_name in imported(source, parent):
-                self.add(imported_name)
-        except (SyntaxError, ValueError):
-            return  # Python on the node reports the invalid source
+        for imported_name in mentioned(source, parent):
+            self.add(imported_name)
 
     def _add_file(self, name: str) -> None:
         path = name.replace(".", "/")

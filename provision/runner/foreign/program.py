@@ -9,6 +9,7 @@ import functools
 import json
 import os
 import shlex
+import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,7 +18,7 @@ from typing import Any
 from provision.agent import foreign_start
 from provision.errors import TaskFailed
 from provision.extras import install_command
-from provision.installed_ansible import installed_ansible
+from provision.installed_ansible import InstalledAnsible, installed_ansible
 from provision.playbook.collections import BUILTIN, Collections, split_name
 from provision.playbook.foreign import ForeignSpec
 from provision.runner.foreign.imports import Closure, uses_ansible
@@ -27,6 +28,7 @@ _JSON_ARGUMENTS = b"<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"
 _MODULE_COMMON_MARKER = b"#<<INCLUDE_ANSIBLE_MODULE_COMMON>>"
 _COMMON_IMPORT = b"from ansible.module_utils.basic import *"
 _TEXT = frozenset(range(0x20, 0x100)) | set(b"\t\n\r\f\b\x1b")
+_reading = threading.Lock()
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,10 +37,12 @@ class PythonProgram:
 
     Parameters:
         name: The module's import name.
+        library: The hash of the files that all modules have, which a node imports only once.
     """
 
     name: str
     payload: Payload
+    library: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +79,8 @@ def program_of(
             which is not installed.
     """
     folders = tuple(collections.folders())
-    return _read_program(spec.name, spec.path, folders, collections, utilities)
+    with _reading:  # All hosts reach a task at the same time.
+        return _read_program(spec.name, spec.path, folders, collections, utilities)
 
 
 @functools.cache
@@ -97,7 +102,7 @@ def _read_program(
         import_name = f"ansible_collections.{collection}.plugins.modules.{short_name}"
     content = content.replace(_MODULE_COMMON_MARKER, _COMMON_IMPORT)
     if uses_ansible(content, import_name.rpartition(".")[0]):
-        return PythonProgram(import_name, _pack(import_name, content, collections, utilities))
+        return _pack(import_name, content, collections, utilities)
     if any(byte not in _TEXT for byte in content[:1024]):
         return Executable(content, ())
     first_line = content.split(b"\n", 1)[0]
@@ -111,15 +116,24 @@ def _read_program(
 
 def _pack(
     name: str, content: bytes, collections: Collections, utilities: tuple[Path, ...]
-) -> Payload:
+) -> PythonProgram:
     ansible = installed_ansible()
     if ansible is None:
         raise TaskFailed(
             f"{name} needs Ansible's library, which is not installed here",
             hint=install_command("ansible"),
         )
-    closure = Closure(ansible, collections, utilities)
+    library = _library(ansible, collections, utilities)
+    closure = Closure(ansible, collections, utilities, dict(library.files))
     closure.add_source(name, content)
+    return PythonProgram(name, Payload.of(closure.files), library.name)
+
+
+@functools.cache
+def _library(
+    ansible: InstalledAnsible, collections: Collections, utilities: tuple[Path, ...]
+) -> Payload:
+    closure = Closure(ansible, collections, utilities)
     closure.add("ansible.module_utils.basic")
     # These are imported by names that are only known at run time.
     core = ansible.core.parent
