@@ -81,7 +81,8 @@ IDENTITY = <<~'SCRIPT'
     chown "$user:$(id -gn "$user")" "$home/.ssh/authorized_keys"
     chmod 0600 "$home/.ssh/authorized_keys"
   done
-  if [ -d /etc/ssh/sshd_config.d ]; then
+  # This file overrides what roles write to sshd_config, so only boxes that refuse root get it.
+  if [ -d /etc/ssh/sshd_config.d ] && ! /usr/sbin/sshd -T | grep -Eq '^permitrootlogin (yes|.*-password)'; then
     echo 'PermitRootLogin prohibit-password' > /etc/ssh/sshd_config.d/00-provision.conf
   fi
   if [ ! -e /etc/ssh/.host-keys-are-its-own ]; then

@@ -12,14 +12,10 @@ install -m 0600 -o vagrant -g vagrant /tmp/box/vagrant.pub /home/vagrant/.ssh/au
 echo 'vagrant ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/vagrant
 chmod 0440 /etc/sudoers.d/vagrant
 
-cat > /etc/ssh/sshd_config.d/provision.conf <<'CONF'
-PermitRootLogin prohibit-password
-PasswordAuthentication no
-KbdInteractiveAuthentication no
-UseDNS no
-MaxStartups 100:30:200
-MaxSessions 100
-CONF
+# Not in sshd_config.d, which would override what roles write to sshd_config.
+sed -i -e 's/^#PasswordAuthentication .*/PasswordAuthentication no/' \
+    -e 's/^#MaxStartups .*/MaxStartups 100:30:200/' /etc/ssh/sshd_config
+grep -qx 'PasswordAuthentication no' /etc/ssh/sshd_config
 
 # The first interface uses DHCP. Vagrant configures the others and expects the names eth0, eth1 etc.
 cat > /etc/systemd/network/99-eth0.network <<'CONF'

@@ -8,7 +8,7 @@ systemctl stop docker.socket docker.service containerd.service
 systemctl disable --quiet --no-reload docker.socket docker.service
 
 # Keys, certificates and authorized SSH keys.
-rm -rf /etc/docker/tls /etc/docker/key.json /root/.docker /root/.ssh
+rm -rf /etc/docker/tls /etc/docker/key.json /root/.docker /root/.ssh /home/provision/.ssh
 rm -f /etc/ssh/ssh_host_*
 
 # The proxy settings of the machine that creates the image. They may contain passwords.

@@ -38,15 +38,18 @@ rm -f /var/lib/dbus/machine-id /etc/ssh/ssh_host_*
 mkdir -p /var/lib/dbus
 ln -s /etc/machine-id /var/lib/dbus/machine-id
 
-mkdir -p /etc/ssh/sshd_config.d
-cat > /etc/ssh/sshd_config.d/provision.conf <<'CONF'
-PermitRootLogin prohibit-password
-PasswordAuthentication no
-KbdInteractiveAuthentication no
-UseDNS no
-MaxStartups 100:30:200
-MaxSessions 100
-CONF
+# The login for nodes on which a role turns off root's. Hardening roles lock system accounts, and
+# an ID up to UID_MAX would change the IDs that new users get.
+groupadd --gid 60900 provision
+useradd --uid 60900 --gid 60900 -K UID_MAX=60900 -K SUB_UID_COUNT=0 -K SUB_GID_COUNT=0 \
+    --no-log-init --create-home --shell /bin/bash --password '*' provision
+echo 'provision ALL=(ALL:ALL) NOPASSWD: ALL' > /etc/sudoers.d/provision
+chmod 0440 /etc/sudoers.d/provision
+
+# Not in sshd_config.d, which would override what roles write to sshd_config.
+sed -i -e 's/^#PasswordAuthentication .*/PasswordAuthentication no/' \
+    -e 's/^#MaxStartups .*/MaxStartups 100:30:200/' /etc/ssh/sshd_config
+grep -qx 'PasswordAuthentication no' /etc/ssh/sshd_config
 # Each login would start several programs to generate a message of the day.
 sed -i '/pam_motd.*dynamic/d' /etc/pam.d/sshd
 

@@ -27,6 +27,9 @@ if [ -n "$KEY" ]; then
     mkdir -p -m 0700 /root/.ssh
     grep -qxF "$KEY" /root/.ssh/authorized_keys 2>/dev/null ||
         (umask 077; echo "$KEY" >> /root/.ssh/authorized_keys)
+    # The second login exists as long as it has this file.
+    setpriv --reuid 60900 sh -c '[ ! -s "$0" ] || grep -qxF "$KEY" "$0" || echo "$KEY" >> "$0"' \
+        /home/provision/.ssh/authorized_keys 2>/dev/null
 fi
 end=$(($(cut -d. -f1 /proc/uptime) + TIMEOUT))
 while :; do
