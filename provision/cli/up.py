@@ -34,6 +34,7 @@ def command(ctx: click.Context, /, **options: Any) -> None:
     --delete-volumes. `provision plan` shows all changes beforehand.
 
     Other values of --cpus and --memory resize containers in place, and restart VMs one at a time.
+    `-e ansible_user=USER` changes the login of the running machines that provision has created.
 
     A SERVER is an existing server, as [user@]host[:port], or an Ansible inventory. The groups and
     variables of an inventory apply to this and all later commands.

@@ -297,6 +297,18 @@ class Cluster:
         access = AgentNodes(targets, sessions, unreachable, more_sessions, self.become)
         return ClusterView(self.nodes, access, self.consul)
 
+    def with_login(self, name: str, endpoint: Endpoint) -> Endpoint:
+        """Return a driver's endpoint with the user who was chosen for this very machine."""
+        known = self.endpoints.get(name)
+        if known is None or self.declaration.node(name).is_server or self.driver.name == "static":
+            return endpoint
+        is_same = not set(known.host_keys).isdisjoint(endpoint.host_keys)
+        return dataclasses.replace(endpoint, user=known.user) if is_same else endpoint
+
+    def start_machine(self, name: str) -> None:
+        """Start a machine, and remember how to reach it. This saves nothing."""
+        self.endpoints[name] = self.with_login(name, self.driver.start(self.spec, name))
+
     def targets(self) -> dict[str, Target]:
         """Return the connection settings of each machine by name."""
         return {name: self.target(name) for name in self.endpoints}

@@ -19,6 +19,7 @@ from provision.cluster.act.creation import create_missing, prepare, raise_failur
 from provision.cluster.act.phases import Phase, run_phases
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import login_choice
 from provision.cluster.consul.settings import take_from_nodes
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data import volume_copy
@@ -340,6 +341,9 @@ def create_machines(context: UpContext, output: PhaseOutput) -> None:
     resize.apply(context.cluster, resized, output.progress)
     names = create_missing(context.cluster, context.specs, output.progress)
     stopped = context.plan.nodes("start")
+    old = context.cluster.endpoints.keys() - context.plan.nodes("create")
+    if login_choice.use_working(context.cluster, context.sessions, sorted(old)):
+        context.cluster.save()
 
     def change(name: str) -> str:
         if name not in names:

@@ -64,6 +64,7 @@ def create_missing(cluster: Cluster, specs: Sequence[MachineSpec], progress: Pro
                 cluster.endpoints.pop(name, None)
                 cluster.save()
             raise
+        endpoint = cluster.with_login(name, endpoint)
         # Each save writes all machines, so those that are ready at the same time share one.
         if cluster.endpoints.get(name) != endpoint:
             unsaved.put((name, endpoint))

@@ -18,6 +18,7 @@ from provision.access import repairs
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data.restic import LastBackup
 from provision.cluster.gate.unfinished import REBUILD, RECOVERY, Work
@@ -207,7 +208,12 @@ def status(workspace: Path, name: str) -> Status:
     Raises:
         UsageError: the cluster does not exist.
     """
-    cluster = Cluster.open(workspace, name)
+    result = _status(cluster := Cluster.open(workspace, name))
+    refusing = [node.name for node in result.nodes if login_choice.is_refusal(node.problem)]
+    return _status(cluster) if refusing and login_choice.fall_back(cluster, refusing) else result
+
+
+def _status(cluster: Cluster) -> Status:
     rows = node_rows(cluster)
     any_running = any(row.state == "running" for row in rows)
     # Never retry, so that `status` connects to each node only once.

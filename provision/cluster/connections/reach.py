@@ -7,7 +7,7 @@ import socket
 from collections.abc import Sequence
 
 from provision import hostport, processes
-from provision.cluster.connections import node_ports, node_ssh
+from provision.cluster.connections import login_choice, node_ports, node_ssh
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.connections.tunnels import PortClosed
 from provision.errors import MachineError, ProvisionError, Unreachable
@@ -86,7 +86,11 @@ def shell(machine: ClusterMachine, options: Sequence[str], arguments: Sequence[s
     """
     interactive = ("-o", "RequestTTY=auto", "-o", "ClearAllForwardings=no")
     login = node_ssh.command(machine.cluster, machine.name, *options, *interactive)
-    return run([machine], [*login, *arguments])
+    code = run([machine], [*login, *arguments])
+    if code == node_ssh.NO_CONNECTION and login_choice.fall_back(machine.cluster, [machine.name]):
+        login = node_ssh.command(machine.cluster, machine.name, *options, *interactive)
+        return run([machine], [*login, *arguments])
+    return code
 
 
 def require_engine(machine: ClusterMachine) -> None:

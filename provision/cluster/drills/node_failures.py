@@ -85,7 +85,7 @@ class _PowerOutage:
     def end(self) -> None:
         """Switch the machine on. Raises MachineError if it does not start."""
         cluster = self._run.cluster
-        cluster.endpoints[self._node.name] = cluster.driver.start(cluster.spec, self._node.name)
+        cluster.start_machine(self._node.name)
         cluster.save()
         self._run.disconnect(self._node)
         self._is_off = False

@@ -90,7 +90,7 @@ def start_locked(
     """Start machines of a cluster that the caller has locked. See ``start``."""
 
     def power_on(name: str) -> None:
-        cluster.endpoints[name] = cluster.driver.start(cluster.spec, name)
+        cluster.start_machine(name)
         progress(name, f"running at {cluster.endpoints[name].address}")
 
     failures = on_each_machine(names, power_on)

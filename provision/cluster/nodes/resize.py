@@ -137,7 +137,7 @@ def apply_with_restarts(
             cluster.driver.stop(cluster.spec, node.name)
             apply(cluster, [node.name], lambda machine, line: None)
             operation.progress(f"{node.name}: starting with its new size")
-            cluster.endpoints[node.name] = cluster.driver.start(cluster.spec, node.name)
+            cluster.start_machine(node.name)
             cluster.save()
         operation.progress(f"note: {node.name}: resized")
         for check in checks:

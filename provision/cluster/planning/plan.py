@@ -15,6 +15,7 @@ from provision.agent.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import login_choice
 from provision.cluster.data import saved_volumes
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
@@ -212,6 +213,8 @@ def propose(
     refuse_dependent_settings(cluster)
 
     machines = _machines(present, cluster)
+    running = split_by_state(cluster.endpoints, machines)[0]
+    login_choice.use_requested(cluster, sessions, running)
     resizes = resize.changes(cluster, machines, request) if present else []
     new_servers, failures = servers.find_new(cluster, _drivers_view(cluster), progress)
     preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})

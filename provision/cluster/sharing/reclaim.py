@@ -17,6 +17,7 @@ from provision.access.view import NoAnswer
 from provision.cluster import ownership
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
+from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.gate.passage import Visit, change
 from provision.cluster.model.declaration import (
@@ -223,6 +224,7 @@ def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Sur
         cluster.endpoints[node.name] = endpoint
     cluster.subnet = cluster.driver.subnet(cluster.spec)
     cluster.store.write_known_hosts(cluster.endpoints)
+    login_choice.use_working(cluster, sessions, cluster.endpoints)
     survey = look(cluster, sessions, parts=["engine", "owner", "network"])
     if survey.silent:
         raise Unreachable(

@@ -14,7 +14,7 @@ from provision.machines.composite import CompositeDriver
 
 _ALLOW_ROOT = (
     'sed -i "s/^ *PermitRootLogin.*/PermitRootLogin prohibit-password/I" '
-    "/etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf; systemctl reload ssh"
+    "/etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf 2>/dev/null; systemctl reload ssh"
 )
 
 
@@ -33,4 +33,11 @@ def refused_logins(cluster: Cluster, nodes: Sequence[NodeStatus]) -> Iterator[Fi
                     continue  # `up` authorizes the key again.
                 command = ("docker", "exec", node.name, "sh", "-c", _ALLOW_ROOT)
                 way = repairs.Repair(command, "let root log in with keys again")
-        yield Finding(node.name, f"refuses the login of {user}", choices=(way,), is_cause=True)
+        ways = [way]
+        if not cluster.declaration.node(node.name).is_server:
+            ways.append(
+                repairs.by_hand(
+                    "run `provision up -e ansible_user=USER` for a user with the key and sudo"
+                )
+            )
+        yield Finding(node.name, f"refuses the login of {user}", choices=tuple(ways), is_cause=True)

@@ -114,7 +114,10 @@ mount --bind /mnt /var/lib/docker; systemctl start docker
 cd $(mktemp -d); truncate -s 100M old; tar -c old | docker import - old:1
 """
 STALE_VXLAN = "ip link add vx-001001-stale type vxlan id 4097 dstport 4789"
-NO_ROOT = "echo PermitRootLogin no >/etc/ssh/sshd_config.d/00-hard.conf; systemctl reload ssh"
+NO_ROOT = """
+printf 'PermitRootLogin no\\nDenyUsers provision\\n' >/etc/ssh/sshd_config.d/00-hard.conf
+systemctl reload ssh
+"""
 OPEN_FILES = "chmod o+r /etc/consul.d/consul.hcl /var/run/docker.sock"
 ODD_MACHINE = """
 hostname >/root/name; hostname other; ! systemd-run --wait -u provision-test false
@@ -146,7 +149,7 @@ ONE_MANAGER = {
     "root's login turned off": Case(
         NO_ROOT, "machine.login", lambda cluster: cluster.choose("let root")
     ),
-    "the key removed": Case("rm /root/.ssh/authorized_keys", "swarm.active"),
+    "the key removed": Case("rm /root/.ssh/authorized_keys ~provision/.ssh/*", "swarm.active"),
     "an unknown setting of Docker": Case(
         f"""sed -i '1a "no-such-key": 1,' /etc/docker/daemon.json; {RESTART_DOCKER}""",
         NOT_STARTED,
