@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import replace
@@ -19,7 +20,7 @@ from provision.terminal import clean
 
 @click.command("test", context_settings={"ignore_unknown_options": True})
 @click.argument(
-    "arguments", nargs=-1, type=click.UNPROCESSED, metavar="[PLAYBOOK|ROLE] [PLAY_OPTIONS]"
+    "arguments", nargs=-1, type=click.UNPROCESSED, metavar="[PLAYBOOK|ROLE|SCENARIO] [PLAY_OPTIONS]"
 )
 @click.option(
     "--nodes",
@@ -96,7 +97,7 @@ def command(
     reports: Path,
     extra_vars: tuple[str, ...],
 ) -> None:
-    """Test a playbook or role on a throwaway cluster.
+    """Test a playbook, role or scenario on new nodes.
 
     This creates a cluster with the settings of provision.yaml, runs the playbook twice, runs the
     tests in tests/, and removes the cluster, also after Ctrl-C. The cluster has a new name, so
@@ -104,32 +105,61 @@ def command(
 
     ROLE is a role's folder. PLAY_OPTIONS are options of `provision play`, such as --tags.
 
+    SCENARIO is a Molecule scenario's folder. It runs with its own steps and checks, on one plain
+    node per platform. In the checkout of a role or collection, the default is molecule/default.
+
     The exit code is 2 if a task or a test fails, 3 if the only fault is that the second run changes
     something, and 4 if the playbook is not valid.
     """
-    from provision.cli.testing import inputs, runners, stages
+    import tempfile
+
+    from provision.cli.ansible_cfg import read_settings
+    from provision.cli.testing import checkout, inputs, runners, stages
+    from provision.cli.testing.molecule import options as scenario_options
+    from provision.cli.testing.molecule import sequence
+    from provision.cli.testing.molecule.scenario import Scenario
+    from provision.machines.releases import release
 
     given = settings(ctx)
     if on == "":  # An unset variable must not select the default cluster.
         raise UsageError("--on is empty", hint="name a cluster, or omit --on for a throwaway one")
     inputs.require_groups(groups)
-    if arguments:
-        arguments = (*arguments, *(f"--extra-vars={text}" for text in extra_vars))
-    playing = inputs.play_options(given, arguments)
+    is_checkout = bool(checkout.Checkout.around(Path()).folders)
+    by_default = is_checkout and not (tests or given.file.exists)
+    path, options = scenario_options.find_scenario(arguments, by_default=by_default)
+    if arguments or path:
+        arguments = (*options, *(f"--extra-vars={text}" for text in extra_vars))
     creating = inputs.up_options(given, up_words.split(), nodes, releases)
+    scenario = None
+    if path:
+        scratch = Path(ctx.with_resource(tempfile.TemporaryDirectory(prefix="provision-test-")))
+        codenames = [release(name) for name in releases or filter(None, [creating["release"]])]
+        scenario = Scenario(path, scratch, codenames, groups)
+        playing = scenario_options.for_play(given, scenario, arguments)
+        scenario_options.select_tests(scenario, tests, no_tests=no_tests)
+        kept = replace(given, named=on) if on else None
+        creating |= scenario_options.for_up(scenario, creating, kept)
+    else:
+        playing = inputs.play_options(given, arguments)
     creating["no_install"] |= plain
     creating["extra_vars"] = (*creating["extra_vars"], *extra_vars)
-    playbooks = playing.get("playbooks", ())
+    playbooks = [path] if path else playing.get("playbooks", ())
     subject = playbooks[0] if playbooks else None
     notes = [] if playbooks else ["no playbook or role is named, so none runs"]
-    test_paths = inputs.find_tests(subject, tests, notes.append) if tests or not no_tests else []
+    notes += (
+        dict.fromkeys(scenario.notes)
+        if scenario
+        else scenario_options.unused_scenarios(subject or Path())
+    )
+    has_tests = not scenario and (tests or not no_tests)
+    test_paths = inputs.find_tests(subject, tests, notes.append) if has_tests else []
     if creating["no_install"] and not (playbooks or test_paths):
         raise UsageError(
             "there is nothing to test on plain nodes",
             hint="name a playbook or a role, as in `provision test site.yml --plain`",
         )
 
-    if not (test_paths or no_tests):
+    if has_tests and not test_paths:
         notes.append("there are no tests for nodes; add a file such as tests/test_web.py")
     selection: AbstractContextManager[Settings]
     if on is None:
@@ -138,6 +168,7 @@ def command(
     else:
         selection = _kept_cluster(replace(given, named=on))
 
+    configured = read_settings(os.environ | (scenario.variables if scenario else {}), warn=False)
     with selection as common, stages.own_folder(reports, common.cluster) as folder:
         given.named = common.named  # The commands in hints must not lead to another cluster.
         trial = stages.Trial(
@@ -152,10 +183,15 @@ def command(
             runs_twice=not (no_idempotence or playing.get("check")),
             needs_nodes=on is None,
             reports=folder,
+            playbooks=playbooks,
+            skipped_tags=() if playing.get("skip_tags") else configured.get("skip_tags", ()),
         )
         for note in notes:
             click.echo(clean(f"note: {note}"), err=True)
-        stages.run(trial)
+        if scenario:
+            sequence.run(trial, scenario)
+        else:
+            stages.run(trial)
     passed = f"{trial.title or 'the test'} passed; the reports are in {folder}"
     click.secho(clean(passed), fg="green", bold=True)
 

@@ -73,14 +73,14 @@ def find_role(
     for candidate in (collection,) if collection else collections:
         path = installed.find(candidate)
         if path is not None and (path / "roles" / short.replace(".", "/")).is_dir():
-            return path / "roles" / short.replace(".", "/"), candidate
+            return _followed(path) / "roles" / short.replace(".", "/"), candidate
     folders = [base / "roles", *roles_path, *(role.path.parent for role in parents), base]
     folders = list(dict.fromkeys(folders))
     for folder in folders:
         # As in Ansible, `..` leads out of the folder `roles` even if that does not exist.
         for path in (folder / name, Path(os.path.realpath(folder / name))):
             if path.is_dir():
-                return path, None
+                return _followed(path), None
     if collection:
         path = installed.find(collection)
         raise MissingFile(
@@ -97,6 +97,11 @@ def find_role(
         at=at,
         hint=did_you_mean(name, roles) or _location_hint(folders),
     )
+
+
+def _followed(folder: Path) -> Path:
+    """Return the target of a link, so that errors name the files that the user edits."""
+    return folder.resolve() if folder.is_symlink() else folder
 
 
 def find_in_role(role: Path, folder: str, name: str) -> Path | None:

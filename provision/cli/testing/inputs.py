@@ -18,6 +18,7 @@ from provision.cli import play
 from provision.cli.context import Settings
 from provision.cli.deprecated.options import translated
 from provision.cli.password_options import take_passwords
+from provision.cli.testing.checkout import is_role
 from provision.cli.testing.node_tests import is_for_nodes
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
@@ -26,6 +27,8 @@ from provision.errors import UsageError
 from provision.machines.releases import release
 
 _COLLECTION_PLAYBOOK = re.compile(r"\w+\.\w+\.(?!ya?ml$)\w+")
+_OF_MODULES = ("unit", "units", "integration", "sanity")
+"""The folders in tests/ in which roles test their own modules."""
 
 
 def play_options(common: Settings, arguments: Sequence[str]) -> dict[str, Any]:
@@ -100,8 +103,7 @@ def _require_subject(subject: Path) -> None:
     hint = "name a playbook, such as site.yml, or a role's folder, such as roles/web"
     if not subject.exists():
         raise UsageError(f"there is no playbook or role {subject}", hint=hint)
-    entries = (path for part in ("tasks", "meta") for path in (subject / part).glob("main*"))
-    if subject.is_dir() and not any(entries):
+    if subject.is_dir() and not is_role(subject):
         raise UsageError(f"{subject} is not a role, because it has no tasks/main.yml", hint=hint)
 
 
@@ -163,7 +165,14 @@ def find_tests(
     if given:
         return given
     if subject is not None and subject.is_dir():
-        return [subject / "tests"] if _test_files(subject / "tests") else []
+        folder = subject / "tests"
+        files = _test_files(folder)
+        selected = [
+            file
+            for file in files
+            if file.relative_to(folder).parts[0] not in _OF_MODULES or is_for_nodes(file, folder)
+        ]
+        return [folder] if files and selected == files else selected
     for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
         files = _test_files(folder)
         selected = [file for file in files if is_for_nodes(file, folder)]

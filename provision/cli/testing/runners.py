@@ -10,8 +10,8 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import redirect_stdout
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import chdir, contextmanager, redirect_stdout
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Protocol
@@ -21,7 +21,7 @@ import click
 
 from provision import processes
 from provision.cli import play
-from provision.cli.ansible_cfg import ansible_settings
+from provision.cli.ansible_cfg import read_settings
 from provision.cli.context import Settings
 from provision.errors import EXIT_ABORTED, UsageError
 from provision.inventory.vault import Vault
@@ -43,7 +43,7 @@ class Runner(Protocol):
 
 def named(name: str, common: Settings, code_quality: Path) -> Runner:
     """Return the runner for a value of --runner. Raises UsageError if it cannot be used."""
-    return AnsibleRunner(common) if name == ANSIBLE else OwnRunner(common, code_quality)
+    return AnsibleRunner(common) if name == ANSIBLE else OwnRunner(common, code_quality.absolute())
 
 
 def invoke(common: Settings, command: click.Command, arguments: Sequence[str]) -> int:
@@ -100,7 +100,8 @@ class AnsibleRunner:
         return code
 
     def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
-        callbacks = [*ansible_settings().get("callbacks_enabled", ()), "ansible.builtin.junit"]
+        configured = read_settings(os.environ, warn=False)
+        callbacks = [*configured.get("callbacks_enabled", ()), "ansible.builtin.junit"]
         with tempfile.TemporaryDirectory(prefix="provision-test-") as folder:
             code = self._run(
                 ["-v"] * self.common.verbosity + list(arguments),
@@ -139,6 +140,37 @@ class AnsibleRunner:
         if code == EXIT_ABORTED:
             raise KeyboardInterrupt
         return code if code >= 0 else 1
+
+
+@dataclass(frozen=True, slots=True)
+class RunnerIn:
+    """Runs another runner in a folder and with variables that must not affect the nodes' driver."""
+
+    runner: Runner
+    folder: Path
+    variables: Mapping[str, str]
+
+    def check(self, arguments: Sequence[str]) -> int:
+        with environment(self.folder, self.variables):
+            return self.runner.check(arguments)
+
+    def play(self, arguments: Sequence[str], recorder: Recorder) -> int:
+        with environment(self.folder, self.variables):
+            return self.runner.play(arguments, recorder)
+
+
+@contextmanager
+def environment(folder: Path, variables: Mapping[str, str]) -> Iterator[None]:
+    """Change the current folder and the environment until the block ends."""
+    previous = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        with chdir(folder):
+            yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(previous)
 
 
 def _play(suite: ET.Element, *, is_rescued: bool) -> PlayRecord:

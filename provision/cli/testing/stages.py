@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,16 +18,18 @@ import click
 
 from provision import grouping, report
 from provision.cli import up, verify
-from provision.cli.ansible_cfg import ansible_settings
+from provision.cli.ansible_cfg import ansible_settings, read_settings
 from provision.cli.console import open_output
 from provision.cli.context import Settings
 from provision.cli.output import heading
+from provision.cli.testing.checkout import Checkout, requirement_files
 from provision.cli.testing.inputs import write_playbook
-from provision.cli.testing.runners import AnsibleRunner, Runner, invoke
+from provision.cli.testing.runners import AnsibleRunner, Runner, RunnerIn, invoke
 from provision.cli.variables import cluster_extra_vars
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands.bootstrap import bootstrap
-from provision.errors import Location, ProvisionError
+from provision.cluster.connections import login_choice
+from provision.errors import DataError, Location, ProvisionError
 from provision.report.ci_reports import junit_xml
 from provision.report.files import prepare, write_file
 from provision.report.record import CheckRecord, CommandRecord, Recorder, TaskRecord
@@ -35,9 +38,14 @@ from provision.terminal import clean
 
 CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
+_SCENARIO_REPORT = re.compile(r"(play|idempotence|verify)-\d|step-[a-z_]+(-\d)?")
+_SKIPPED_TAGS = ("molecule-notest", "notest")
+_NO_WORK = ("gather_facts", "include_role", "include_tasks", "meta")
 
-_EXIT_FAILED = 2
+EXIT_FAILED = 2
 _EXIT_CHANGED = 3
+_EXIT_INVALID = 4
+_EXIT_NO_HOSTS = 5
 _NOT_IDEMPOTENT = "the task changed something in the second run"
 
 
@@ -54,6 +62,8 @@ class Trial:
         groups: more groups that contain all nodes.
         runs_twice: whether a second run checks idempotence.
         needs_nodes: whether it is a failure if no task runs on a node.
+        playbooks: the files or the role's folder among the arguments.
+        skipped_tags: the tags that ansible.cfg skips, unless the arguments name others.
     """
 
     common: Settings
@@ -67,6 +77,8 @@ class Trial:
     runs_twice: bool
     needs_nodes: bool
     reports: Path
+    playbooks: Sequence[Path] = ()
+    skipped_tags: Sequence[str] = ()
 
     @property
     def is_plain(self) -> bool:
@@ -99,24 +111,18 @@ def run(trial: Trial) -> None:
     Raises:
         ProvisionError: a stage has failed.
     """
-    for name in _REPORTS:
-        prepare(trial.reports / name)
-    for name in _REPORTS:  # A stage that does not run must not seem to have passed.
-        (trial.reports / name).unlink(missing_ok=True)
-    # Programs that the playbook or the tests start must not reach the user's selected cluster.
-    os.environ["PROVISION_CLUSTER"] = trial.common.cluster
     with (
         tempfile.TemporaryDirectory(prefix="provision-test-") as folder,
-        _html_report(trial) as record,
+        reporting(trial) as record,
     ):
+        _use_checkout(trial.playbooks, Path(folder))
         arguments = _with_role(trial.arguments, Path(folder))
         groups = Path(folder, "groups.yml")
         if arguments and not trial.has_inventory:
             _write_groups(groups, trial.groups, ())
-            code = trial.runner.check(["-i", str(groups), *arguments])
-            _require_success(code, f"{trial.title} is not valid")
+            check_syntax(trial, ["-i", str(groups), *arguments])
 
-        cluster = _create_cluster(trial)
+        cluster = create_cluster(trial)
         os.environ["ANSIBLE_INVENTORY"] = str(cluster.store.inventory)
         sources = [] if trial.has_inventory else ["-i", str(cluster.store.inventory)]
         if trial.groups:
@@ -125,15 +131,27 @@ def run(trial: Trial) -> None:
 
         changes: list[str] = []
         if arguments:
-            _play_first(trial, [*sources, *arguments], record.add_run(), cluster)
+            play(trial, [*sources, *arguments], record.add_run(), cluster.declaration.names)
+            if not trial.has_inventory:
+                sources += _stay_root(cluster, Path(folder, "become.yml"))
         if arguments and trial.runs_twice:
-            changes = _play_again(trial, [*sources, *arguments], record.add_run())
+            changes = play_again(trial, [*sources, *arguments], record.add_run())
         # The tests also run after a change, so that one run shows both kinds of mistakes.
-        _conclude(trial, changes, _verify(trial, record))
+        conclude(trial, changes, _verify(trial, record))
 
 
 @contextmanager
-def _html_report(trial: Trial) -> Iterator[CommandRecord]:
+def reporting(trial: Trial) -> Iterator[CommandRecord]:
+    """Replace the reports of an earlier test, and select the trial's cluster."""
+    for name in _REPORTS:
+        prepare(trial.reports / name)
+    for name in _REPORTS:  # A stage that does not run must not seem to have passed.
+        (trial.reports / name).unlink(missing_ok=True)
+    for file in trial.reports.glob("*.xml"):
+        if _SCENARIO_REPORT.fullmatch(file.stem):
+            file.unlink()
+    # Programs that the playbook or the tests start must not reach the user's selected cluster.
+    os.environ["PROVISION_CLUSTER"] = trial.common.cluster
     title = f"provision test {trial.title}".strip()
     with report.html(trial.reports / "test.html", title) as record:
         trial.common.record, record.cluster = record, trial.common.cluster
@@ -147,11 +165,37 @@ def _html_report(trial: Trial) -> Iterator[CommandRecord]:
             record.ended = time.time()
 
 
+def _use_checkout(playbooks: Sequence[Path], folder: Path) -> None:
+    checkout = Checkout.around(playbooks[0]) if playbooks else Checkout()
+    if checkout.folders:
+        configured = ansible_settings()
+        installed = checkout.install(requirement_files(checkout.folders), configured)
+        os.environ.update(checkout.search_paths(folder, installed, configured))
+
+
+def _stay_root(cluster: Cluster, file: Path) -> list[str]:
+    """Return the arguments with which a playbook runs again after it has closed root's login."""
+    names = login_choice.fall_back(cluster)
+    hosts = {name: {"ansible_become": True} for name in names}
+    file.write_text(json.dumps({"all": {"hosts": hosts}}), encoding="utf-8")
+    return ["-i", str(file)] if names else []
+
+
+def check_syntax(trial: Trial, arguments: Sequence[str]) -> None:
+    """Raise an error with the same exit code for every mistake, unlike ansible-playbook."""
+    try:
+        code = trial.runner.check(arguments)
+    except DataError as error:
+        error.exit_code = _EXIT_INVALID
+        raise
+    require_success(_EXIT_INVALID if code == 1 else code, f"{trial.title} is not valid")
+
+
 def _with_role(arguments: Sequence[str], folder: Path) -> Sequence[str]:
     """Return the arguments with a playbook in place of a role's folder."""
     if not arguments or not (role := Path(arguments[0])).is_dir():
         return arguments
-    folders = (role.resolve().parent, *ansible_settings().roles_path)
+    folders = (role.resolve().parent, *read_settings(os.environ, warn=False).roles_path)
     os.environ["ANSIBLE_ROLES_PATH"] = os.pathsep.join(map(str, folders))
     return [str(write_playbook(role, folder)), *arguments[1:]]
 
@@ -161,7 +205,7 @@ def _write_groups(file: Path, groups: Sequence[str], nodes: Sequence[str]) -> No
     file.write_text(json.dumps(inventory), encoding="utf-8")
 
 
-def _create_cluster(trial: Trial) -> Cluster:
+def create_cluster(trial: Trial) -> Cluster:
     common = trial.common
     with click.Context(up.command, obj=common) as ctx:
         cluster = up.bring_up(ctx, trial.up_options).cluster
@@ -177,36 +221,59 @@ def _create_cluster(trial: Trial) -> Cluster:
     return cluster
 
 
-def _announce(text: str) -> None:
+def announce(text: str) -> None:
     click.echo()
     heading(clean(text))
 
 
-def _play_first(
-    trial: Trial, arguments: Sequence[str], recorder: Recorder, cluster: Cluster
+def _skipping(trial: Trial, *tags: str) -> str:
+    return f"--skip-tags={','.join([*trial.skipped_tags, *_SKIPPED_TAGS, *tags])}"
+
+
+def _uses_ansible(trial: Trial) -> bool:
+    runner = trial.runner
+    return isinstance(runner.runner if isinstance(runner, RunnerIn) else runner, AnsibleRunner)
+
+
+def play(
+    trial: Trial,
+    arguments: Sequence[str],
+    recorder: Recorder,
+    nodes: Sequence[str] | None,
+    junit: str = "play.xml",
 ) -> None:
-    _announce(f"Running {trial.title}")
+    """Run a playbook. It must have a task for one of the ``nodes``, unless they are None."""
+    announce(f"Running {trial.title}")
     try:
-        code = trial.runner.play(arguments, recorder)
+        code = trial.runner.play([_skipping(trial), *arguments], recorder)
     finally:
-        write_file(trial.reports / "play.xml", junit_xml(recorder))
-    if code and isinstance(trial.runner, AnsibleRunner):
+        write_file(trial.reports / junit, junit_xml(recorder))
+    if code and _uses_ansible(trial):
         _annotate(trial, recorder)
-    _require_success(code, f"{trial.title} failed", recorder)
-    hosts = {outcome.host for task in _tasks(recorder) for outcome in task.outcomes}
+    elif nodes is None and code == _EXIT_NO_HOSTS:
+        return
+    require_success(code, f"{trial.title} failed", recorder)
+    tasks = [t for t in _tasks(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
+    is_idle = all(t.module in _NO_WORK or t.path.endswith("Gathering Facts") for t in tasks)
     # ansible-playbook counts a run that has tested nothing as a success.
-    if trial.needs_nodes and hosts.isdisjoint(cluster.declaration.names):
+    if trial.needs_nodes and nodes and is_idle:
         raise _failure(
             f"{trial.title} ran no task on a node",
-            _EXIT_FAILED,
-            "add --group NAME for each group in the playbook's `hosts`",
+            EXIT_FAILED,
+            "check the tags, and that each role's name leads to a folder with tasks/main.yml"
+            if tasks
+            else "add --group NAME for each group in the playbook's `hosts`",
         )
 
 
-def _play_again(trial: Trial, arguments: Sequence[str], recorder: Recorder) -> list[str]:
+def play_again(
+    trial: Trial, arguments: Sequence[str], recorder: Recorder, junit: str = "idempotence.xml"
+) -> list[str]:
     """Run the playbook for the second time, and return a line per task that changed something."""
-    _announce(f"Running {trial.title} again, which must change nothing")
-    code = trial.runner.play(arguments, recorder)
+    announce(f"Running {trial.title} again, which must change nothing")
+    code = trial.runner.play(
+        [_skipping(trial, "molecule-idempotence-notest"), *arguments], recorder
+    )
     if not code:  # For the reports, each change is a failure.
         for task in _tasks(recorder):
             task.outcomes = [
@@ -215,10 +282,10 @@ def _play_again(trial: Trial, arguments: Sequence[str], recorder: Recorder) -> l
                 else outcome
                 for outcome in task.outcomes
             ]
-    write_file(trial.reports / "idempotence.xml", junit_xml(recorder))
-    if not code or isinstance(trial.runner, AnsibleRunner):
+    write_file(trial.reports / junit, junit_xml(recorder))
+    if not code or _uses_ansible(trial):
         _annotate(trial, recorder)
-    _require_success(code, f"{trial.title} failed in the second run", recorder)
+    require_success(code, f"{trial.title} failed in the second run", recorder)
     return _failed_tasks(recorder)
 
 
@@ -251,7 +318,7 @@ def _failure(message: str, exit_code: int, hint: str | None = None) -> Provision
     return error
 
 
-def _require_success(code: int, message: str, recorder: Recorder | None = None) -> None:
+def require_success(code: int, message: str, recorder: Recorder | None = None) -> None:
     if code:
         raise _failure("\n".join([message, *_failed_tasks(recorder or Recorder())]), code)
 
@@ -260,7 +327,7 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     """Run the cluster's checks and the user's tests, and return those that failed."""
     if trial.is_plain and not trial.tests:
         return []
-    _announce(f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}")
+    announce(f"Running {', '.join(map(str, trial.tests)) or 'the checks of the cluster'}")
     options = [f"--junit={trial.reports / 'verify.xml'}"]
     options += [f"--group={group}" for group in trial.groups]
     if trial.is_plain:
@@ -268,11 +335,11 @@ def _verify(trial: Trial, record: CommandRecord) -> list[CheckRecord]:
     code = invoke(trial.common, verify.command, [*options, "--", *map(str, trial.tests)])
     failed = [check for check in record.checks if check.outcome == "failed"]
     if not failed:
-        _require_success(code, "the tests could not run")
+        require_success(code, "the tests could not run")
     return failed
 
 
-def _conclude(trial: Trial, changes: Sequence[str], failed: Sequence[CheckRecord]) -> None:
+def conclude(trial: Trial, changes: Sequence[str], failed: Sequence[CheckRecord]) -> None:
     lines, hint = [], None
     if changes:
         lines += [f"{trial.title} is not idempotent; the second run changed:", *changes]
@@ -285,4 +352,4 @@ def _conclude(trial: Trial, changes: Sequence[str], failed: Sequence[CheckRecord
     for name, nodes in nodes_by_check.items():
         lines.append(f"  {name} on {grouping.names(nodes)}" if all(nodes) else f"  {name}")
     if lines:
-        raise _failure("\n".join(lines), _EXIT_FAILED if failed else _EXIT_CHANGED, hint)
+        raise _failure("\n".join(lines), EXIT_FAILED if failed else _EXIT_CHANGED, hint)

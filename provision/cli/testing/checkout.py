@@ -1,0 +1,191 @@
+"""Let playbooks find the role or collection in whose checkout they are, and its requirements."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import click
+
+from provision import processes
+from provision.cli.ansible_cfg import AnsibleSettings
+from provision.extras import install_command
+from provision.installed_ansible import installed_ansible
+from provision.located import load_yaml
+from provision.machines.filelock import file_lock
+from provision.machines.places import cache_directory
+from provision.playbook.collections import DEFAULT_PATH
+from provision.terminal import clean
+
+_REQUIREMENTS = (
+    "requirements", "meta/requirements", "roles/requirements", "collections/requirements",
+    "tests/requirements",
+)  # fmt: skip
+_NAME = re.compile(r"\w[\w.-]*")
+_SHOWN_LINES = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Checkout:
+    """The folders of the role and of the collection around a path. Each may be None."""
+
+    role: Path | None = None
+    collection: Path | None = None
+
+    @classmethod
+    def around(cls, path: Path) -> Checkout:
+        """Search from a file or folder up to the root of its repository."""
+        role, path = None, path.resolve()
+        for folder in (path, *path.parents):
+            if (folder / "galaxy.yml").is_file():
+                return cls(role or (folder if is_role(folder) else None), folder)
+            # A scenario or a folder of tests may have a tasks/main.yml of its own.
+            is_helper = folder.parent.name == "molecule" or folder.name == "tests"
+            if role is None and is_role(folder) and not is_helper:
+                role = folder
+            if (folder / ".git").exists():
+                break
+        return cls(role)
+
+    @property
+    def folders(self) -> list[Path]:
+        return [folder for folder in (self.role, self.collection) if folder]
+
+    def install(self, files: Sequence[Path], configured: AnsibleSettings) -> list[Path]:
+        """Install what these files and galaxy.yml require, and return the folders in the cache."""
+        wanted = [(file, load_yaml(file)) for file in dict.fromkeys(files)]
+        if self.collection:
+            galaxy = self.collection / "galaxy.yml"
+            versions = _mapping(_mapping(load_yaml(galaxy)).get("dependencies"))
+            entries = [{"name": name, "version": version} for name, version in versions.items()]
+            wanted.append((galaxy, {"collections": entries}))
+        root = next(iter(self.folders), Path.cwd())
+        return [
+            _install(file, content, root, configured)
+            for file, content in wanted
+            if (any(content.values()) if isinstance(content, dict) else content)
+        ]
+
+    def search_paths(
+        self, scratch: Path, installed: Sequence[Path], configured: AnsibleSettings
+    ) -> dict[str, str]:
+        """Return Ansible's variables with which the checkout comes before any installed copy.
+
+        Parameters:
+            scratch: receives links to the checkout.
+            installed: the result of ``install``.
+        """
+        for name, target in dict(self._links()).items():
+            (scratch / name).parent.mkdir(parents=True, exist_ok=True)
+            (scratch / name).symlink_to(target)
+        roles = [
+            scratch / "roles",
+            *([self.collection / "roles"] if self.collection else []),
+            *configured.get("roles_path", ()),
+            *(folder / "roles" for folder in installed),
+            *configured.roles_path,
+            *([self.role.parent] if self.role else []),
+        ]
+        collections = [
+            scratch,
+            *configured.get("collections_path", ()),
+            *installed,
+            *configured.get("collections_path", DEFAULT_PATH),
+        ]
+        return _path_variables(roles, collections)
+
+    def _links(self) -> Iterator[tuple[str, Path]]:
+        if self.role:
+            yield from ((f"roles/{name}", self.role) for name in _role_names(self.role))
+        if self.collection:
+            galaxy = _mapping(load_yaml(self.collection / "galaxy.yml"))
+            words = [str(galaxy.get(key, "")) for key in ("namespace", "name")]
+            if all(map(_NAME.fullmatch, words)):
+                yield "/".join(["ansible_collections", *words]), self.collection
+
+
+def is_role(folder: Path) -> bool:
+    return any(path for part in ("tasks", "meta") for path in (folder / part).glob("main*"))
+
+
+def yaml_files(folder: Path, *stems: str) -> list[Path]:
+    """Return the files with these names and either extension that exist."""
+    paths = (folder / f"{stem}.{extension}" for stem in stems for extension in ("yml", "yaml"))
+    return [path for path in paths if path.is_file()]
+
+
+def requirement_files(folders: Sequence[Path]) -> list[Path]:
+    return [file for folder in folders for file in yaml_files(folder, *_REQUIREMENTS)]
+
+
+def ansible_program(name: str) -> str | None:
+    """Return the path of one of Ansible's programs, which need not be on the PATH."""
+    ansible = installed_ansible()
+    return shutil.which(name) or (shutil.which(str(ansible.program(name))) if ansible else None)
+
+
+def _mapping(value: Any) -> Mapping[str, Any]:
+    return value if isinstance(value, dict) else {}
+
+
+def _role_names(role: Path) -> list[str]:
+    """Return the name of a role's folder, and its name in Galaxy with and without a namespace."""
+    info: dict[str, Any] = {}
+    for file in yaml_files(role, "meta/main"):
+        info |= _mapping(_mapping(load_yaml(file)).get("galaxy_info"))
+    short = str(info.get("role_name") or re.sub(r"^ansible[-_](role[-_])?|^.*\.", "", role.name))
+    owner = str(info.get("namespace") or info.get("author") or "")
+    names = [short, f"{owner}.{short}", f"{owner.lower()}.{short}"]
+    return [role.name, *filter(_NAME.fullmatch, names)]
+
+
+def _path_variables(roles: Sequence[Path], collections: Sequence[Path]) -> dict[str, str]:
+    return {
+        "ANSIBLE_ROLES_PATH": os.pathsep.join(dict.fromkeys(map(str, roles))),
+        "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(dict.fromkeys(map(str, collections))),
+    }
+
+
+def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) -> Path:
+    """Install requirements once. A failure is a warning, since the test may not need them."""
+    text = json.dumps(content, default=str)
+    key = hashlib.sha256(os.fsencode(f"{root}\0{text}")).hexdigest()[:16]
+    folder, shown = cache_directory() / "galaxy" / key, os.path.relpath(file)
+    folder.parent.mkdir(mode=0o700, exist_ok=True)  # A source's URL may contain a token.
+    with file_lock(folder.with_suffix(".lock"), lambda holder: None):
+        if (folder / "complete").exists():
+            return folder
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir()
+        if file.name == "galaxy.yml":
+            file = folder / "requirements.yml"
+            file.write_text(text, encoding="utf-8")
+        problem = f"ansible-galaxy is missing: {install_command('ansible')}"
+        if program := ansible_program("ansible-galaxy"):
+            click.echo(clean(f"note: installing the requirements in {shown} to {folder}"), err=True)
+            collections = [folder, *configured.get("collections_path", DEFAULT_PATH)]
+            result = processes.run(
+                [program, "install", "-r", str(file)],
+                cwd=root,
+                env=os.environ | _path_variables([folder / "roles"], collections),
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+            )
+            if not result.returncode:
+                (folder / "complete").touch()
+                return folder
+            lines = result.stderr.decode(errors="replace").strip().splitlines()
+            errors = [line for line in lines if "[ERROR]" in line or "NOT installed" in line]
+            problem = " ".join((errors or lines)[-_SHOWN_LINES:])
+    problem = re.sub(r"://[^/\s]*@", "://********@", problem)
+    warning = f"cannot install the requirements in {shown}, so the test uses what is installed"
+    click.echo(clean(f"warning: {warning}: {problem}"), err=True)
+    return folder

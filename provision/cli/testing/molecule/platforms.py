@@ -1,0 +1,119 @@
+"""Choose the Debian release that stands for each platform of a scenario."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from provision.cli.testing.molecule.config import Config
+from provision.machines.releases import DEFAULT_RELEASE, RELEASES, has_ended
+
+_DEBIAN = re.compile("|".join(["debian", "jessie", "stretch", "buster", *RELEASES]))
+_OTHER_SYSTEM = re.compile(
+    r"ubuntu|centos|rocky|fedora|rhel|redhat|suse|alpine|gentoo|bsd|windows|"
+    r"(alma|arch|amazon|enterprise|oracle)-?linux|\b(alma|amazon|arch|el|ubi)\d*\b"
+)
+_HONORED = ("name", "hostname", "image", "box", "groups", "children", "pre_build_image")
+_FOR_SYSTEMD = (
+    "cgroupns", "cgroupns_mode", "override_command", "privileged", "pull", "stop_signal",
+    "systemd", "tty",
+)  # fmt: skip
+"""Settings that make a container behave like a server, which a node does anyway."""
+_SYSTEMD_VALUE = re.compile(
+    r"(/sys/fs/cgroup|/run|/run/lock|/tmp)(:.*)?|\S*/(init|systemd)|SYS_ADMIN|NET_ADMIN"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Platform:
+    """A host of a scenario. ``settings`` is its entry in molecule.yml."""
+
+    name: str
+    release: str
+    groups: Sequence[str]
+    children: Sequence[str]
+    settings: Mapping[str, Any]
+
+    @property
+    def image(self) -> str:
+        return _image(self.settings)
+
+
+def select(config: Config, releases: Sequence[str], notes: list[str]) -> list[Platform]:
+    """Return the platforms that get a node, and add to ``notes`` what differs from the scenario.
+
+    Parameters:
+        releases: codenames that the platforms get in turn, whatever their images are.
+    """
+    entries = _entries(config)
+    has_debian = any(_system(entry) == "debian" for entry in entries)
+    platforms: list[Platform] = []
+    for entry in entries:
+        name = str(entry["name"])
+        if has_debian and _system(entry) == "other":  # Its variables would not fit Debian.
+            notes.append(
+                f"platform {name} is not tested, because nodes cannot run {_image(entry) or 'it'}"
+            )
+            continue
+        release = releases[len(platforms) % len(releases)] if releases else _release(entry)
+        groups, children = (
+            [*map(str, config.typed(f"{key} of platform {name}", entry.get(key), list[Any]()))]
+            for key in ("groups", "children")
+        )
+        platforms.append(Platform(name, release, groups, children, entry))
+        unused = [str(key) for key, value in entry.items() if not _is_honored(key, value)]
+        if (config.file.parent / "Dockerfile.j2").exists() and not entry.get("pre_build_image"):
+            unused.append("Dockerfile.j2")
+        if unused:
+            notes.append(f"platform {name} runs without its {', '.join(unused)}")
+    return platforms
+
+
+def _entries(config: Config) -> list[dict[str, Any]]:
+    entries = config.get("platforms", list[Any]())
+    if not entries:
+        raise config.error(
+            "the scenario has no platforms, so there is no host for which a node could stand",
+            "add `platforms: [{name: instance}]`, or test its converge.yml with --plain",
+        )
+    names = [str(entry.get("name") or "") if isinstance(entry, dict) else "" for entry in entries]
+    for number, name in enumerate(names, 1):
+        if not re.fullmatch(r"[\w-][\w.+@-]*", name) or name in names[number:]:
+            raise config.error(
+                f"platform {number} cannot have the name {name!r}",
+                "give each platform its own name of letters, digits, dots and dashes, and set the "
+                "variables that the name uses",
+            )
+    return entries
+
+
+def _image(entry: Mapping[str, Any]) -> str:
+    return str(entry.get("image") or entry.get("box") or "")
+
+
+def _descriptions(entry: Mapping[str, Any]) -> tuple[str, str]:
+    return _image(entry).lower(), str(entry["name"]).lower()
+
+
+def _system(entry: Mapping[str, Any]) -> str:
+    for text in _descriptions(entry):
+        if _DEBIAN.search(text):
+            return "debian"
+        if _OTHER_SYSTEM.search(text):
+            return "other"
+    return "unknown"
+
+
+def _release(entry: Mapping[str, Any]) -> str:
+    for text in _descriptions(entry):
+        for codename, version in RELEASES.items():
+            if re.search(rf"{codename}|debian\D*{version}(?!\d)", text):
+                return DEFAULT_RELEASE if has_ended(codename) else codename
+    return DEFAULT_RELEASE
+
+
+def _is_honored(key: str, value: Any) -> bool:
+    values = value if isinstance(value, list | dict) else [value] if value else []
+    return key in _HONORED + _FOR_SYSTEMD or all(_SYSTEMD_VALUE.fullmatch(str(v)) for v in values)
