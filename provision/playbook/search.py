@@ -58,7 +58,7 @@ def find_role(
     """Return the folder of a role, and the collection that contains it (or None).
 
     Search collections first, then the playbook's ``roles``, the roles path, the folders of the
-    parent roles, and the playbook's folder.
+    parent roles, and the playbook's folder. A path may also start in the current folder.
 
     Parameters:
         base: the playbook's folder.
@@ -69,8 +69,9 @@ def find_role(
     Raises:
         MissingFile: the role does not exist.
     """
-    collection, short = split_name(name)
-    for candidate in (collection,) if collection else collections:
+    is_path = "/" in name or name.startswith(".")
+    collection, short = ("", name) if is_path else split_name(name)
+    for candidate in (collection,) if collection else () if is_path else collections:
         path = installed.find(candidate)
         if path is not None and (path / "roles" / short.replace(".", "/")).is_dir():
             return _followed(path) / "roles" / short.replace(".", "/"), candidate
@@ -78,9 +79,11 @@ def find_role(
     folders = list(dict.fromkeys(folders))
     for folder in folders:
         # As in Ansible, `..` leads out of the folder `roles` even if that does not exist.
-        for path in (folder / name, Path(os.path.realpath(folder / name))):
-            if path.is_dir():
-                return _followed(path), None
+        path = Path(os.path.realpath(folder / name)) if ".." in name else folder / name
+        if path.is_dir():
+            return _followed(path), None
+    if is_path and (path := Path(os.path.realpath(os.path.expanduser(name)))).is_dir():  # noqa: PTH111
+        return path, None
     if collection:
         path = installed.find(collection)
         raise MissingFile(
