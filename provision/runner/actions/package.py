@@ -17,6 +17,8 @@ _STATES = {"installed": "present", "removed": "absent"}
 
 def run(context: TaskContext) -> Result:
     package_args = {name: value for name, value in context.args.items() if name != "use"}
+    if package_args["name"] is None:  # as in a task that only has update_cache
+        del package_args["name"]
     package_args["state"] = _STATES.get(package_args["state"], package_args["state"])
     manager = context.args["use"]
     if manager == "auto":
@@ -49,7 +51,6 @@ ACTION = Action(
                 "Names of packages.",
                 type="list",
                 elements="str",
-                required=True,
                 aliases=("package", "pkg"),
             ),
             Param(
