@@ -12,6 +12,8 @@ from provision.templating import is_template
 
 _SPECIAL_TAGS = {"all", "always", "never", "tagged", "untagged"}
 _INCLUDES = ("include_role", "include_tasks")
+_TEST_TAGS = ("notest", "molecule-notest", "molecule-idempotence-notest")
+"""`provision test` and Molecule skip these in every playbook."""
 
 
 def names_of(tags: Iterable[Any], render: Callable[[Any], Any]) -> list[str]:
@@ -84,7 +86,7 @@ def warn_of_unknown_tags(
     )
     for option, option_tags in (("--tags", only), ("--skip-tags", skip)):
         for tag in option_tags:
-            if tag not in valid_tags:
+            if tag not in valid_tags and not (option == "--skip-tags" and tag in _TEST_TAGS):
                 hint = did_you_mean(tag, valid_tags) or default_hint
                 warn(UsageError(f"{option}: no task has the tag '{tag}'", hint=hint))
 

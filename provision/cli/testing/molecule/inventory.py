@@ -41,7 +41,8 @@ _OWN_SSHD = (
     f"-p RuntimeDirectoryPreserve=yes /usr/sbin/sshd -i -f {_FOLDER}/sshd_config"
 )
 _SET_UP = rf"""
-name=$1 hosts=$2 user=$3 key=$4
+name=$1 hosts=$2 user=$3 package=$4 key=$5
+[ -z "$package" ] || (apt-get update && apt-get install -y --no-install-recommends "$package") || :
 hostname "$name"; echo "$name" >/etc/hostname; echo "$hosts" >>/etc/hosts
 if ! getent passwd "$user" >/dev/null; then
     useradd -m -s /bin/bash -p '*' -- "$user"
@@ -106,16 +107,18 @@ class ScenarioInventory:
                         "remove it from host_vars, or use `provision play` for existing servers",
                     )
 
-    def connect(self, cluster: Cluster, *, is_new: bool) -> None:
+    def connect(self, cluster: Cluster, *, is_new: bool, for_ansible: bool) -> None:
         """Let the platforms' names lead to a cluster's first nodes.
 
         Parameters:
             is_new: the nodes were created for the scenario, so they get its host names and users.
+            for_ansible: new nodes also get python3-apt, which Molecule's images have.
         """
         pairs = list(zip(self._platforms, cluster.nodes, strict=False))
         hosts = "\n".join(f"{node.address} {_hostname(p)} {p.name}" for p, node in pairs)
         own = cluster.inventory()
-        is_local = cluster.driver.name == "docker" and "engine" not in cluster.driver_options
+        engine = cluster.driver_options.get("engine", "")
+        is_local = cluster.driver.name == "docker" and engine.startswith("unix://")
         with SessionPool() as sessions:
             for platform, node in pairs:
                 given = self._variables.get(platform.name, {})
@@ -128,10 +131,12 @@ class ScenarioInventory:
                 if is_new and not cluster.declaration.node(node.name).is_server:
                     user = str(given.get("ansible_ssh_user", variables["ansible_user"]))
                     user = user if re.fullmatch(r"[\w.-]+", user) else "root"
-                    _set_up(cluster, sessions, node.name, _hostname(platform), hosts, user)
+                    package = "python3-apt" if for_ansible else ""
+                    _set_up(cluster, sessions, node.name, _hostname(platform), hosts, user, package)
                     cluster.store.write_file(mark, "")
                 if is_local and mark.exists() and shutil.which("docker"):
-                    proxy = f"ProxyCommand=docker exec -i {node.name} {_OWN_SSHD}"
+                    docker = shlex.join(["docker", "-H", engine, "exec", "-i", node.name])
+                    proxy = f"ProxyCommand={docker} {_OWN_SSHD}"
                     variables["ansible_ssh_common_args"] += f" -o {shlex.quote(proxy)}"
                     variables["provision_ssh_client"] = "auto"
                     variables["ansible_user"] = given.get("ansible_user", "root")

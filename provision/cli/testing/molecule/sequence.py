@@ -19,7 +19,7 @@ from provision.cli.ansible_cfg import read_settings
 from provision.cli.testing import stages
 from provision.cli.testing.checkout import ansible_program
 from provision.cli.testing.molecule.scenario import Scenario, Step
-from provision.cli.testing.runners import RunnerIn, environment
+from provision.cli.testing.runners import AnsibleRunner, RunnerIn, environment
 from provision.errors import ProvisionError
 from provision.installed_ansible import installed_ansible
 from provision.machines.store import ClusterStore
@@ -48,7 +48,8 @@ def run(trial: stages.Trial, scenario: Scenario) -> None:
         steps = _Steps(trial, scenario, scenario.variables | paths, record)
         steps.check()
         is_new = not ClusterStore(common.workspace, common.cluster).state_file.exists()
-        scenario.inventory.connect(stages.create_cluster(trial), is_new=is_new)
+        cluster, for_ansible = stages.create_cluster(trial), isinstance(trial.runner, AnsibleRunner)
+        scenario.inventory.connect(cluster, is_new=is_new, for_ansible=for_ansible)
         try:
             for step in scenario.steps:
                 steps.run(step)
