@@ -26,7 +26,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-startup \
+.PHONY: help demo down test test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
 	bench-roles bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -113,7 +113,7 @@ docs: $(VENV)/.installed ## Build the documentation as a website in site/
 	$(PYTHON) scripts/generate-docs
 	$(VENV)/bin/mkdocs build --strict
 
-bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-roles bench-startup: bench-%: test-prerequisites ## Run a benchmark; docs/performance.md describes them
+bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-roles bench-startup: bench-%: test-prerequisites ## Run a benchmark; docs/performance.md describes them
 	$(WITH_ENGINE) $(PYTHON) benchmarks/$*.py
 
 bench-tables: test-prerequisites ## Write the latest benchmark results to docs/performance.md

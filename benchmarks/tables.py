@@ -20,6 +20,8 @@ BEGIN, END = "<!-- measured: begin -->", "<!-- measured: end -->"
 TARGETS = {
     "converged": "bench-converged",
     "changing": "bench-converged",
+    "public": "bench-public",
+    "library": "bench-public",
     "latency": "bench-latency",
     "hosts": "bench-hosts",
     "large-file": "bench-files",

@@ -14,6 +14,8 @@ HERE = Path(__file__).resolve().parent.parent
 VENV = HERE / ".venv-peers"
 PACKAGES = (
     "ansible>=12,<13",
+    "debops>=3.3,<4",
+    "netaddr",
     "mitogen>=0.3.27",
     "pyinfra>=3,<4",
     "molecule>=25",

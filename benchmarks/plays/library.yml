@@ -1,0 +1,45 @@
+---
+- name: Run a module from library/ 40 times
+  hosts: all
+  gather_facts: false
+  tasks:
+    - noop: {number: 1}
+    - noop: {number: 2}
+    - noop: {number: 3}
+    - noop: {number: 4}
+    - noop: {number: 5}
+    - noop: {number: 6}
+    - noop: {number: 7}
+    - noop: {number: 8}
+    - noop: {number: 9}
+    - noop: {number: 10}
+    - noop: {number: 11}
+    - noop: {number: 12}
+    - noop: {number: 13}
+    - noop: {number: 14}
+    - noop: {number: 15}
+    - noop: {number: 16}
+    - noop: {number: 17}
+    - noop: {number: 18}
+    - noop: {number: 19}
+    - noop: {number: 20}
+    - noop: {number: 21}
+    - noop: {number: 22}
+    - noop: {number: 23}
+    - noop: {number: 24}
+    - noop: {number: 25}
+    - noop: {number: 26}
+    - noop: {number: 27}
+    - noop: {number: 28}
+    - noop: {number: 29}
+    - noop: {number: 30}
+    - noop: {number: 31}
+    - noop: {number: 32}
+    - noop: {number: 33}
+    - noop: {number: 34}
+    - noop: {number: 35}
+    - noop: {number: 36}
+    - noop: {number: 37}
+    - noop: {number: 38}
+    - noop: {number: 39}
+    - noop: {number: 40}

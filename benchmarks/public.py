@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""Measure public roles that have nothing to change, and 40 tasks of a module from library/.
+
+    benchmarks/public.py [--rounds N] [--nodes N] [ROLE_FOLDER]...
+
+Without folders, the roles are those of DebOps, from PyPI. All contenders take turns on the same
+nodes. The results for folders are printed, but not saved.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import statistics
+from dataclasses import replace
+from pathlib import Path
+
+from common import peers
+from common.measure import Contender, Measurements, interleaved, measure_once
+from common.nodes import Nodes, nodes
+from common.results import save
+
+DEBOPS_ROLES = (
+    "atd",
+    "locales",
+    "logrotate",
+    "mariadb_server",
+    "memcached",
+    "postgresql_server",
+    "sudo",
+)
+ANSIBLE, MITOGEN = "ansible, pipelining", "ansible with Mitogen"
+
+
+def contenders(bench_nodes: Nodes, playbook: Path) -> list[Contender]:
+    """Return the three runners, which use the same modules and collections."""
+    programs, inventory = peers.peer("debops").parent, bench_nodes.inventory()
+    collections = next(peers.VENV.glob("lib/*/site-packages/debops/_data/ansible/collections"))
+    shared = {
+        "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}",
+        "ANSIBLE_COLLECTIONS_PATH": str(collections),
+        "ANSIBLE_ALLOW_BROKEN_CONDITIONALS": "1",
+    }
+    runners = (
+        peers.provision(inventory, playbook),
+        peers.ansible(inventory, playbook, mitogen=True),
+        peers.ansible(inventory, playbook),
+    )
+    return [replace(runner, env={**runner.env, **shared}) for runner in runners]
+
+
+def converged(bench_nodes: Nodes, role: str, rounds: int) -> dict[str, Measurements]:
+    playbook = bench_nodes.directory / "role.yml"
+    secrets = {"secret": str(bench_nodes.directory / "secret")}  # DebOps stores passwords there.
+    playbook.write_text(
+        json.dumps([{"hosts": "all", "become": True, "vars": secrets, "roles": [role]}])
+    )
+    runners = contenders(bench_nodes, playbook)
+    for _ in range(2):  # Some roles need the facts that their first run has left.
+        measure_once(runners[0])
+    return interleaved(runners, rounds, warm_up=False, rounds_of={ANSIBLE: 1, MITOGEN: 1})
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("folders", nargs="*", type=Path, metavar="ROLE_FOLDER")
+    options = parser.parse_args()
+    roles = {folder.resolve().name: str(folder.resolve()) for folder in options.folders}
+    roles = roles or {name: f"debops.debops.{name}" for name in DEBOPS_ROLES}
+    with nodes(options.nodes) as bench_nodes:
+        measure_once(peers.provision(bench_nodes.inventory(), peers.HERE / "plays" / "prepare.yml"))
+        if not options.folders:
+            runners = contenders(bench_nodes, peers.HERE / "plays" / "library.yml")[:2]
+            title = f"40 tasks of a module from library/, {options.nodes} nodes"
+            save("library", title, interleaved(runners, options.rounds))
+        results = {
+            name: converged(bench_nodes, role, options.rounds) for name, role in roles.items()
+        }
+    details = {}
+    for tool in (ANSIBLE, MITOGEN):
+        ratios = {name: row[tool].wall / row["provision"].wall for name, row in results.items()}
+        details[f"{tool}: median ratio"] = f"{statistics.median(ratios.values()):.1f}"
+        details[f"{tool}: ratio per role"] = ", ".join(f"{n} {r:.1f}" for n, r in ratios.items())
+    if options.folders:
+        print(*(f"{what}: {value}" for what, value in details.items()), sep="\n")
+        return
+    totals = {}
+    for tool in ("provision", MITOGEN, ANSIBLE):
+        rows = [row[tool] for row in results.values()]
+        totals[tool] = replace(
+            rows[0], wall=sum(r.wall for r in rows), cpu=sum(r.cpu for r in rows)
+        )
+    title = f"{len(roles)} roles of DebOps, nothing to change, {options.nodes} nodes"
+    save("public", title, totals, details)
+
+
+if __name__ == "__main__":
+    main()
