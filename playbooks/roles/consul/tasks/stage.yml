@@ -84,6 +84,12 @@
     - consul_stage | int >= 2
     - not ansible_check_mode
 
+# It would go on asking for its certificate with the old authority and token, until its start times out.
+- name: Stop a client that cannot finish its start
+  ansible.builtin.shell: '[ "$(systemctl is-active consul.service)" != activating ] || systemctl stop consul.service'
+  changed_when: false
+  when: not consul_is_server and not consul_is_kept and consul_status.leader | length == 0
+
 - name: Start the clients
   ansible.builtin.import_tasks: start.yml
   when: not consul_is_server
