@@ -16,9 +16,10 @@ from provision.agent.task import ModuleTask
 from provision.installed_ansible import InstalledAnsible
 from provision.playbook.collections import Collections
 from provision.runner.foreign.call import result_of
-from provision.runner.foreign.imports import Closure, imported
+from provision.runner.foreign.imports import Closure, imported, mentioned
 from provision.runner.foreign.program import Executable
 from provision.transport.payload import Payload
+from tests.compat import ansible_venv
 
 
 def _completed(out: str = "", err: str = "", rc: int = 0) -> dict[str, Any]:
@@ -42,6 +43,17 @@ def later():
         "ansible_collections.a.b.plugins.module_utils.other",
         "ansible_collections.a.b.plugins.modules.beside",
     } <= modules
+
+
+def test_the_quick_search_finds_every_import_of_ansibles_own_files():
+    site = next(ansible_venv.program("ansible").parents[1].glob("lib/*/site-packages"))
+    folders = ("ansible/module_utils", "ansible_collections/community/crypto/plugins/module_utils")
+    files = [file for folder in folders for file in (site / folder).rglob("*.py")]
+    assert len(files) > 100
+    for file in files:
+        source, package = file.read_bytes(), ".".join(file.parent.relative_to(site).parts)
+        names = {n for n in imported(source, package) if n.startswith("ansible") and "*" not in n}
+        assert names <= set(mentioned(source, package)), file
 
 
 def test_only_imported_files_are_packed(tmp_path: Path) -> None:

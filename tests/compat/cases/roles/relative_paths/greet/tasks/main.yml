@@ -1,0 +1,1 @@
+- copy: {content: hello, dest: "{{ work }}/{{ word }}"}

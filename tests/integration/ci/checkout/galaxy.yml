@@ -1,0 +1,1 @@
+{namespace: acme, name: tools, version: 1.0.0}

@@ -1,0 +1,2 @@
+- {hosts: web, gather_facts: false, roles: [acme.tools.harden]}
+- {hosts: db1, gather_facts: false, roles: [acme.hardening]}

@@ -1,0 +1,90 @@
+"""Test a collection's role that turns off root's login, with and without its scenario."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.compat import ansible_venv
+from tests.integration.ci.test_throwaway import cluster_in, failures, leftovers, provision, write
+
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
+
+TESTINFRA = """
+import os
+from testinfra.utils.ansible_runner import AnsibleRunner
+
+testinfra_hosts = AnsibleRunner(os.environ["MOLECULE_INVENTORY_FILE"]).get_hosts("all")
+
+def test_steps(host):
+    assert host.file("/etc/steps").content_string.split() == ["prepare", "converge", "side_effect"]
+    assert "permitrootlogin no" in host.check_output("/usr/sbin/sshd -T")
+
+def test_only_web(host):
+    assert host.ansible.get_variables()["ssh_port"] == 2222
+"""
+
+
+@pytest.fixture(autouse=True)
+def checkout(tmp_path, monkeypatch):
+    shutil.copytree(Path(__file__).with_name("checkout"), tmp_path / "my checkout")
+    monkeypatch.chdir(tmp_path / "my checkout/roles/harden")
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "state"))
+
+
+@pytest.mark.parametrize(
+    "runner", ["provision", pytest.param("ansible-playbook", marks=pytest.mark.long)]
+)
+def test_a_scenario_fails_with_its_verify_playbook(runner, monkeypatch):
+    monkeypatch.setenv("PATH", str(ansible_venv.program("ansible").parent), prepend=":")
+    write("molecule/default/cleanup.yml", "- {hosts: web, gather_facts: false, tasks: [ping: ]}")
+    output = provision("test", "--runner", runner, expect=2)
+    assert "Debian 12 (bookworm) stands for platform web1" in output
+    assert "platform rocky is not tested" in output
+    assert "Find a mistake (molecule/default/verify.yml:5" in output
+    assert [len(failures(name)) for name in ("idempotence", "verify", "step-cleanup")] == [0, 1, 0]
+    assert not leftovers(cluster_in(output))
+
+
+def test_a_scenario_runs_its_testinfra_tests_after_all_steps(monkeypatch):
+    monkeypatch.setenv("VERIFIER", "testinfra")
+    write("molecule/default/tests/test_default.py", TESTINFRA)
+    assert "1 failed, 3 passed" in provision("test", "molecule/default", expect=2)
+    assert failures("verify") == ["test_only_web[ansible://db1]"]
+
+
+def test_a_node_stays_manageable_without_the_login_of_root(tmp_path, monkeypatch):
+    name = f"login-{abs(hash(tmp_path)) % 10**6}"
+    monkeypatch.setenv("PROVISION_CLUSTER", name)
+
+    def allow_only(user):
+        settings = f"PermitRootLogin yes\\\\nAllowUsers {user}"
+        script = f'printf "{settings}" >/etc/ssh/sshd_config.d/a.conf; systemctl reset-failed'
+        provision("ssh", "1", f"sudo sh -c '{script}; systemctl restart ssh'")
+
+    def user():
+        return provision("ssh", "1", "id -un").split()[-1]
+
+    try:
+        often = json.dumps({"restarts": 7})  # more than systemd allows in ten seconds
+        output = provision(
+            "test", "tests/test.yml", "--on", name, "--plain", "--nodes=1", "-e", often
+        )
+        assert "the user is now provision" in output
+        assert "cannot change to root" in provision(
+            "up", "--no-install", "-e", "ansible_user=root", expect=2
+        )
+        allow_only("root")
+        assert user() == "root"
+        allow_only("provision")
+        assert "the user is now provision" in provision("status", expect=2)
+        allow_only("root")
+        assert "the user is now root" in provision("up", "--no-install")
+        allow_only("root provision")
+        provision("up", "--no-install", "-e", "ansible_user=provision")
+        provision("machine", "stop", "1")
+        provision("up", "--no-install")
+        assert user() == "provision"
+    finally:
+        provision("down", "--yes")

@@ -1,0 +1,145 @@
+"""What `provision test` reads from a checkout and its scenarios, before a node exists."""
+
+import os
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from provision.cli.ansible_cfg import AnsibleSettings
+from provision.cli.testing.checkout import Checkout
+from provision.cli.testing.inputs import find_tests
+from provision.cli.testing.molecule.config import interpolate
+from provision.cli.testing.molecule.options import find_scenario
+from provision.cli.testing.molecule.scenario import Scenario
+from provision.inventory import load_inventory
+from tests.compat import ansible_venv
+
+DEFAULT = Path("molecule/default")
+ONE = "platforms: [{name: one}]\n"
+
+
+def write(name, text=""):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(text)
+
+
+@pytest.fixture(autouse=True)
+def checkout(tmp_path, monkeypatch):
+    write(tmp_path / "ansible-role-greet/tasks/main.yml", "- ping:")
+    monkeypatch.chdir(tmp_path / "ansible-role-greet")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    write(DEFAULT / "converge.yml", "- {hosts: all, roles: [greet]}")
+    write(DEFAULT / "molecule.yml", ONE)
+
+
+def scenario(text):
+    write(DEFAULT / "molecule.yml", text)
+    return Scenario(DEFAULT, Path.cwd().parent)
+
+
+def test_variables_are_replaced_as_in_molecule():
+    text = "$A ${A} ${B:-b} ${E:-e} [${E-e}] ${B:-$A} $$A [$B] ^x$"
+    assert interpolate(text, {"A": "a", "E": ""}) == "a a b e [] a $A [] ^x$"
+
+
+@pytest.mark.parametrize(
+    ("images", "releases"),
+    [
+        ("debian:13 acme/docker-debian12-ansible debian/trixie64", "trixie bookworm trixie"),
+        ("rockylinux:9 debian:9 acme/own", "bookworm bookworm"),
+        ("ubuntu:24.04 fedora", "bookworm bookworm"),
+    ],
+)
+def test_debian_stands_for_other_systems_only_if_it_has_no_platform(images, releases):
+    platforms = [{"name": f"p{n}", "image": image} for n, image in enumerate(images.split())]
+    result = scenario(f"platforms: {platforms}")
+    assert [platform.release for platform in result.platforms] == releases.split()
+    assert ("p0 is not tested" in str(result.notes)) == ("rocky" in images)
+
+
+def test_settings_that_are_not_honored_are_named():
+    write(".config/molecule/config.yml", "dependency: {name: shell, command: make}")
+    platform = "{name: one, privileged: true, volumes: ['/data:/data'], command: /sbin/init}"
+    assert scenario(f"platforms: [{platform}]\nverifier: {{name: goss}}").notes == [
+        "platform one runs without its volumes",
+        "nothing verifies the scenario's result, because the verifier goss is not supported",
+        "the test does not use the scenario's dependency.command",
+    ]
+
+
+def test_a_linked_inventory_gives_groups_and_variables_but_no_hosts():
+    write("hosts", "[web]\none ansible_host=192.0.2.1 a=1\nproduction\n[web:vars]\nb=2")
+    result = scenario(ONE + "provisioner: {inventory: {links: {hosts: ../../hosts}}}")
+    inventory = load_inventory([str(result.inventory.file)])
+    (host,) = inventory.match("web")
+    variables = inventory.variables(host)
+    assert [variables[name] for name in ("a", "b", "ansible_host")] == [1, 2, "node.invalid"]
+    assert "left out: production" in str(result.notes)
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("", DEFAULT),
+        ("--tags a", DEFAULT),
+        ("molecule/default/molecule.yml", DEFAULT),
+        (".", None),
+        ("--diff site.yml", None),
+    ],
+)
+def test_the_default_scenario_runs_only_without_a_playbook_or_role(line, expected):
+    assert find_scenario(line.split(), by_default=True)[0] == expected
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "code", "message"),
+    [
+        ("molecule.yml", "", 4, "has no platforms"),
+        ("molecule.yml", "platforms: one", 4, "platforms must be a list"),
+        ("molecule.yml", "platforms: [{name: a}, {name: a}]", 4, "cannot have the name 'a'"),
+        ("molecule.yml", ONE + "scenario: {test_sequence: [verfy]}", 4, "did you mean 'verify'"),
+        ("molecule.yml", ONE + "provisioner: {playbooks: {converge: x.yml}}", 4, "does not exist"),
+        ("molecule.yml", ONE + "provisioner: {ansible_args: [-i, hosts]}", 2, "outside of the"),
+        ("host_vars/one.yml", "ansible_connection: local", 4, "outside of the test's nodes"),
+        ("converge.yml", "- {hosts: all, roles: [other]}", 4, "there is no role 'other'"),
+    ],
+)
+def test_a_bad_scenario_is_refused_before_a_cluster_exists(tmp_path, file, text, code, message):
+    write(DEFAULT / file, text)
+    result = subprocess.run(
+        [sys.executable, "-m", "provision", "test"],
+        env=os.environ | {"PROVISION_DIR": str(tmp_path / "state")},
+        capture_output=True,
+        text=True,
+    )
+    assert message in result.stderr
+    assert result.returncode == code
+    assert not (tmp_path / "state" / "clusters").exists()
+
+
+def test_unit_tests_of_a_roles_modules_are_no_tests_for_nodes():
+    write("tests/unit/test_module.py", "def test_word(): pass")
+    write("tests/test_web.py", "def test_page(): pass")
+    assert find_tests(Path(), ()) == [Path("tests/test_web.py")]
+
+
+def test_requirements_are_installed_once_and_again_after_a_failure(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("PATH", str(ansible_venv.program("ansible-galaxy").parent), prepend=":")
+    archive = tmp_path / "base.tar.gz"
+    write("requirements.yml", f"- {{name: acme.base, src: 'file://{archive}'}}")
+
+    def install():
+        (folder,) = Checkout.around(Path()).install([Path("requirements.yml")], AnsibleSettings())
+        return (folder / "roles/acme.base/meta/main.yml").exists()
+
+    assert not install()
+    assert "warning: cannot install the requirements" in capsys.readouterr().err
+    write("base/meta/main.yml", "dependencies: []")
+    with tarfile.open(archive, "w:gz") as tar:
+        tar.add("base")
+    assert install()
+    archive.unlink()
+    assert install()
