@@ -82,8 +82,8 @@ def find_role(
         path = Path(os.path.realpath(folder / name)) if ".." in name else folder / name
         if path.is_dir():
             return _followed(path), None
-    if is_path and (path := Path(os.path.realpath(os.path.expanduser(name)))).is_dir():  # noqa: PTH111
-        return path, None
+    if is_path and os.path.isdir(name):  # noqa: PTH112 - the name may be too long for a path
+        return Path(name).resolve(), None
     if collection:
         path = installed.find(collection)
         raise MissingFile(
