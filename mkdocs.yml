@@ -29,6 +29,7 @@ nav:
       - Data and backups: data.md
       - Playbooks: playbooks.md
       - Test a role or playbook: testing.md
+      - Molecule scenarios: molecule.md
       - Continuous integration: ci.md
       - Troubleshooting: troubleshooting.md
       - Upgrade and uninstall provision: upgrading.md
