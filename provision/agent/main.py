@@ -351,6 +351,7 @@ def _environment(variables: Dict[str, str]) -> Iterator[None]:
     variables = {name: value for name, value in variables.items() if name != protocol.OPEN_FILES}
     previous = {name: os.environ.get(name) for name in variables}
     try:
+        _forget_temporary_folder(variables)
         for name, value in variables.items():
             with contextlib.suppress(ValueError, OSError):  # Starting a program reports it.
                 os.environ[name] = value
@@ -361,6 +362,14 @@ def _environment(variables: Dict[str, str]) -> Iterator[None]:
                 os.environ.pop(name, None)
             else:
                 os.environ[name] = old_value
+        _forget_temporary_folder(variables)
+
+
+def _forget_temporary_folder(variables: Dict[str, str]) -> None:
+    if variables.keys() & {"TMPDIR", "TEMP", "TMP"}:
+        import tempfile  # few tasks need it
+
+        tempfile.tempdir = None
 
 
 @contextlib.contextmanager

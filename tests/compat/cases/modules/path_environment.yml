@@ -12,3 +12,10 @@
     - find: {paths: [$PLACE/folder]}
       register: found
       failed_when: found.matched != 1
+    - tempfile:
+      environment: {TMPDIR: "{{ item }}"}
+      loop: ["{{ work }}/folder", "{{ work }}"]
+      register: made
+      failed_when: made.path | dirname != item
+    - file: {path: "{{ item.path }}", state: absent}
+      loop: "{{ made.results }}"
