@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import os
+import shlex
 import socket
+import tempfile
 from collections.abc import Sequence
+from functools import partial
 
 from provision import hostport, processes
 from provision.cluster.connections import login_choice, node_ports, node_ssh
@@ -85,12 +88,17 @@ def shell(machine: ClusterMachine, options: Sequence[str], arguments: Sequence[s
         Unreachable: the connection failed for a known reason.
     """
     interactive = ("-o", "RequestTTY=auto", "-o", "ClearAllForwardings=no")
-    login = node_ssh.command(machine.cluster, machine.name, *options, *interactive)
-    code = run([machine], [*login, *arguments])
-    if code == node_ssh.NO_CONNECTION and login_choice.fall_back(machine.cluster, [machine.name]):
-        login = node_ssh.command(machine.cluster, machine.name, *options, *interactive)
-        return run([machine], [*login, *arguments])
-    return code
+    cluster, name = machine.cluster, machine.name
+    login = partial(node_ssh.command, cluster, name, *options, *interactive)
+    if not node_ssh.is_server(cluster, name):
+        # A command can exit with ssh's own code, and must not run twice.
+        with tempfile.NamedTemporaryFile() as mark:
+            note = f"LocalCommand=echo >{shlex.quote(mark.name).replace('%', '%%')}"
+            code = run([machine], [*login("-o", "PermitLocalCommand=yes", "-o", note), *arguments])
+            is_refused = code == node_ssh.NO_CONNECTION and not mark.read()
+        if not (is_refused and login_choice.fall_back(cluster, [name])):
+            return code
+    return run([machine], [*login(), *arguments])
 
 
 def require_engine(machine: ClusterMachine) -> None:
