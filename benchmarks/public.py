@@ -25,7 +25,7 @@ DEBOPS_ROLES = (
     "atd",
     "locales",
     "logrotate",
-    "mariadb_server",
+    "nsswitch",
     "memcached",
     "postgresql_server",
     "sudo",
@@ -72,6 +72,9 @@ def main() -> None:
     roles = roles or {name: f"debops.debops.{name}" for name in DEBOPS_ROLES}
     with nodes(options.nodes) as bench_nodes:
         measure_once(peers.provision(bench_nodes.inventory(), peers.HERE / "plays" / "prepare.yml"))
+        # DebOps leaves these packages to other roles.
+        install = [peers.PROVISION, "run", "all", "-i", bench_nodes.inventory(), "-m", "apt"]
+        measure_once(Contender("packages", [*install, "-a", "name=acl,python3-psycopg2"]))
         if not options.folders:
             runners = contenders(bench_nodes, peers.HERE / "plays" / "library.yml")[:2]
             title = f"40 tasks of a module from library/, {options.nodes} nodes"

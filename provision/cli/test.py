@@ -192,7 +192,8 @@ def command(
             sequence.run(trial, scenario)
         else:
             stages.run(trial)
-    passed = f"{trial.title or 'the test'} passed; the reports are in {folder}"
+    remark = ", but no check has verified it" if scenario and not scenario.has_checks else ""
+    passed = f"{trial.title or 'the test'} passed{remark}; the reports are in {folder}"
     click.secho(clean(passed), fg="green", bold=True)
 
 

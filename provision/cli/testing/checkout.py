@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -154,10 +155,21 @@ def _path_variables(roles: Sequence[Path], collections: Sequence[Path]) -> dict[
     }
 
 
+def _local_changes(requirements: str, root: Path) -> Iterator[float]:
+    """Yield the time of the last change of each included file and each source on this machine."""
+    for name in re.findall(
+        r'"(?:include|name|source|src)": "(?:(?:git\+)?file://)?([^",]+)', requirements
+    ):
+        with suppress(OSError):
+            if not root.is_relative_to(path := (root / name).resolve()):
+                yield max(entry.lstat().st_mtime for entry in (path, *path.rglob("*")))
+
+
 def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) -> Path:
     """Install requirements once. A failure is a warning, since the test may not need them."""
     text = json.dumps(content, default=str)
-    key = hashlib.sha256(os.fsencode(f"{root}\0{text}")).hexdigest()[:16]
+    changes = [*_local_changes(text, root)]
+    key = hashlib.sha256(os.fsencode(f"{root}\0{text}\0{changes}")).hexdigest()[:16]
     folder, shown = cache_directory() / "galaxy" / key, os.path.relpath(file)
     folder.parent.mkdir(mode=0o700, exist_ok=True)  # A source's URL may contain a token.
     with file_lock(folder.with_suffix(".lock"), lambda holder: None):

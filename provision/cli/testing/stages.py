@@ -254,9 +254,11 @@ def play(
         return
     require_success(code, f"{trial.title} failed", recorder)
     tasks = [t for t in _tasks(recorder) if any(o.host in (nodes or ()) for o in t.outcomes)]
-    is_idle = all(t.module in _NO_WORK or t.path.endswith("Gathering Facts") for t in tasks)
+    work = [t for t in tasks if t.module not in _NO_WORK and not t.path.endswith("Gathering Facts")]
+    if work and all(o.status is Status.SKIPPED for task in work for o in task.outcomes):
+        click.echo(clean(f"warning: {trial.title} has skipped every task"), err=True)
     # ansible-playbook counts a run that has tested nothing as a success.
-    if trial.needs_nodes and nodes and is_idle:
+    if trial.needs_nodes and nodes and not work:
         raise _failure(
             f"{trial.title} ran no task on a node",
             EXIT_FAILED,

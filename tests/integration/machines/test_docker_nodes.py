@@ -72,7 +72,7 @@ def test_nodes_created_in_parallel_accept_plain_ssh(fresh_lab: Any) -> None:
     }
     assert len(machine_ids) == 3
     keys = {key for node in nodes for key in node.endpoint.host_keys}
-    assert len(keys) == 6, "each node has two host keys of its own"
+    assert len(keys) == 9, "each node has three host keys of its own"
     machines = fresh_lab.driver.machines(fresh_lab.cluster)
     assert [machine.index for machine in machines] == [1, 2, 3]
     assert {machine.state for machine in machines} == {MachineState.RUNNING}

@@ -80,6 +80,16 @@ def test_a_linked_inventory_gives_groups_and_variables_but_no_hosts():
     assert "left out: production" in str(result.notes)
 
 
+def test_a_linked_inventory_keeps_its_tags():
+    write(
+        "hosts.yml",
+        "all: {vars: {a: !unsafe '{{ x }}', b: !vault '$ANSIBLE_VAULT;1.1', c: ['{{ x }}']}}",
+    )
+    result = scenario(ONE + "provisioner: {inventory: {links: {hosts: ../../hosts.yml}}}")
+    text = result.inventory.file.read_text()
+    assert all(part in text for part in ("a: !unsafe", "b: !vault", "- '{{ x }}'"))
+
+
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -141,5 +151,5 @@ def test_requirements_are_installed_once_and_again_after_a_failure(tmp_path, mon
     with tarfile.open(archive, "w:gz") as tar:
         tar.add("base")
     assert install()
-    archive.unlink()
     assert install()
+    assert capsys.readouterr().err.count("note: installing") == 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shlex
 import shutil
@@ -18,6 +17,7 @@ from provision.cluster.cluster import Cluster, call_module
 from provision.errors import MachineError
 from provision.inventory import load_inventory
 from provision.inventory.vault import Vault
+from provision.located import LocatedStr, VaultText
 from provision.transport.pool import SessionPool
 
 _NOWHERE = {
@@ -140,7 +140,7 @@ class ScenarioInventory:
                     variables["ansible_ssh_common_args"] += f" -o {shlex.quote(proxy)}"
                     variables["provision_ssh_client"] = "auto"
                     variables["ansible_user"] = given.get("ansible_user", "root")
-                self._add({"all": {"hosts": {platform.name: _plain(variables)}}})
+                self._add({"all": {"hosts": {platform.name: variables}}})
         _write(self.file, self._groups)
 
     def _add(self, groups: Mapping[str, Any]) -> None:
@@ -170,7 +170,7 @@ class ScenarioInventory:
                 "vars": self._without_connection(group.vars),
                 "children": {child.name: {} for child in group.children},
             }
-            self._add(_plain({name: content}))
+            self._add({name: content})
 
     def _link(self, kind: str) -> Path | None:
         name = self._config.get(f"provisioner.inventory.links.{kind}", "")
@@ -206,9 +206,19 @@ def _hostname(platform: Platform) -> str:
     return ".".join(filter(None, (label.strip("-") for label in labels))) or "instance"
 
 
-def _plain(value: Any) -> Any:
-    return json.loads(json.dumps(value, default=str))
+class _Dumper(yaml.SafeDumper):
+    """Writes what provision has read from an inventory, with its tags."""
+
+
+def _represent_text(dumper: _Dumper, text: LocatedStr) -> yaml.ScalarNode:
+    tag = "!vault" if isinstance(text, VaultText) else "tag:yaml.org,2002:str"
+    return dumper.represent_scalar("!unsafe" if text.unsafe and "{" in text else tag, str(text))
+
+
+_Dumper.add_multi_representer(LocatedStr, _represent_text)
+_Dumper.add_multi_representer(dict, _Dumper.represent_dict)
+_Dumper.add_multi_representer(list, _Dumper.represent_list)
 
 
 def _write(file: Path, content: Mapping[str, Any]) -> None:
-    file.write_text(yaml.safe_dump(content, sort_keys=False), encoding="utf-8")
+    file.write_text(yaml.dump(content, Dumper=_Dumper, sort_keys=False), encoding="utf-8")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import configparser
+import glob
 import json
 import os
 from collections.abc import Mapping, Sequence
@@ -76,6 +77,9 @@ class Scenario:
             **_as_text(settings.mapping("provisioner.env", "ansible.env")),
         }
         self.verifier_variables = _as_text(settings.mapping("verifier.env"))
+        for name, value in (self.variables | self.verifier_variables).items():
+            if not name or "=" in name or "\0" in name + value:
+                raise settings.error(f"env cannot set {name!r}", "write NAME: VALUE")
         self.arguments = [
             *_as_options(settings.mapping("provisioner.options")),
             *settings.words("provisioner.ansible_args", "ansible.executor.args.ansible_playbook"),
@@ -91,6 +95,10 @@ class Scenario:
             self.notes.append(f"the test does not use the scenario's {', '.join(unused)}")
         resolved = settings.data | {"platforms": [entry.settings for entry in self.platforms]}
         (scratch / config.FILE).write_text(yaml.safe_dump(resolved), encoding="utf-8")
+
+    @property
+    def has_checks(self) -> bool:
+        return any(step.name in ("verify", "testinfra") for step in self.steps)
 
     def _molecule_variables(self) -> dict[str, str]:
         file = self.project / os.environ.get("MOLECULE_ENV_FILE", ".env.yml")
@@ -114,7 +122,7 @@ class Scenario:
 
     def _write_ansible_cfg(self) -> Path:
         """Write the file that replaces the project's and the user's, as it does in Molecule."""
-        parser = configparser.ConfigParser(interpolation=None)
+        parser = configparser.ConfigParser(interpolation=None, strict=False)
         folders = {"library": "library", "filter_plugins": "plugins/filter", "roles_path": "roles"}
         defaults = {k: self.project / v for k, v in folders.items() if (self.project / v).is_dir()}
         if "roles_path" in defaults:
@@ -196,8 +204,8 @@ class Scenario:
         elif self._verifier == "testinfra":
             tests = [test for path in files or [self._tests] for test in _tests_in(path)]
             for pattern in self._config.words("verifier.additional_files_or_dirs"):
-                absolute = os.path.normpath(self._tests / pattern)
-                tests += sorted(Path("/").glob(absolute.lstrip("/")))
+                names = glob.glob(pattern, root_dir=self._tests)  # noqa: PTH207 - it may have `..`
+                tests += [self._tests / name for name in sorted(names)]
             step, reason = Step("testinfra", tests), f"{os.path.relpath(self._tests)} has no tests"
         else:
             step, reason = Step("verify", []), f"the verifier {self._verifier} is not supported"
@@ -225,5 +233,8 @@ def _as_options(values: Mapping[str, Any]) -> list[str]:
         if value is True:
             options.append(option)
         elif value is not None and value is not False:
-            options += [option, json.dumps(value) if isinstance(value, dict) else str(value)]
+            options += [
+                option,
+                json.dumps(value, default=str) if isinstance(value, dict) else str(value),
+            ]
     return options

@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import pairwise, starmap
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
@@ -31,6 +32,7 @@ _REPORTS = {
     "verify": "verify",
     "testinfra": "verify",
 }
+_OUTPUTS = ("--html=", "--json=", "--junit=")
 
 
 def run(trial: stages.Trial, scenario: Scenario) -> None:
@@ -93,21 +95,27 @@ class _Steps:
                 self.changes += stages.play_again(trial, arguments, self.record.add_run(), report)
         else:
             hosts = [p.name for p in self.scenario.platforms] if step.name == "converge" else None
-            stages.play(trial, arguments, self.record.add_run(), hosts, report)
+            stages.play(trial, arguments, recorder := self.record.add_run(), hosts, report)
+            has_run = any(task.outcomes for p in recorder.plays for task in p.tasks.values())
+            if step.name == "verify" and not has_run:
+                message = (
+                    f"{trial.title} has verified nothing; check its `hosts`, or use --no-tests"
+                )
+                stages.require_success(stages.EXIT_FAILED, message)
 
     def _trial_of(self, step: Step) -> stages.Trial:
         more = self.scenario.verifier_variables if step.name == "verify" else {}
         runner = RunnerIn(self.trial.runner, self.scenario.folder, self.variables | more)
         title = ", ".join(map(os.path.relpath, step.files))
         mode = " in check mode" if step.name == "check" else ""
-        return replace(self.trial, title=title + mode, runner=runner)
+        return replace(self.trial, title=title + mode, runner=runner, needs_nodes=True)
 
     def _arguments(self, step: Step) -> list[str]:
         return [
             *map(str, step.files),
             *("-i", str(self.scenario.inventory.file)),
             *self.scenario.arguments,
-            *map(_with_absolute_path, self.trial.arguments),
+            *starmap(_with_absolute_path, pairwise(["", *self.trial.arguments])),
             *(["--check"] if step.name == "check" else []),
         ]
 
@@ -134,10 +142,14 @@ class _Steps:
             stages.require_success(stages.EXIT_FAILED, f"pytest could not run {trial.title}")
 
 
-def _with_absolute_path(argument: str) -> str:
+def _with_absolute_path(previous: str, argument: str) -> str:
     """Keep an option's file reachable from the scenario's folder, in which playbooks run."""
     match = re.fullmatch(r"((?:--[\w-]+=|-e)?(?:\w*@)?)(.+)", argument)
-    if match and os.path.isfile(match[2]):  # noqa: PTH113 - the text may be too long for a path
+    if not match:
+        return argument
+    option = match[1] if argument.startswith("-") else f"{previous}={match[1]}"
+    is_input = option.endswith(("@", "-file=", "-key=", "--vault-id="))
+    if option in _OUTPUTS or (is_input and os.path.isfile(match[2])):  # noqa: PTH113 - it may be any text
         return f"{match[1]}{Path(match[2]).absolute()}"
     return argument
 
