@@ -86,7 +86,7 @@ def _preload(names: List[str]) -> None:
 def _buffer() -> IO[bytes]:
     """Return a file without a name. Unlike a pipe, background processes may keep it open."""
     with suppress(AttributeError, OSError):  # Python 3.7 and macOS have no files in memory.
-        return open(os.memfd_create("output"), "w+b", 0)
+        return open(os.memfd_create("output"), "w+b", 0)  # novermin
     return tempfile.TemporaryFile(buffering=0)
 
 

@@ -27,6 +27,7 @@ SECTIONS = {
         "XDG_STATE_HOME": "Replaces `~/.local/state`, which has the state of clusters.",
         "XDG_DATA_HOME": "Replaces `~/.local/share`, which has backups.",
         "XDG_CACHE_HOME": "Replaces `~/.cache`, which has downloads.",
+        "MOLECULE_ENV_FILE": "Replaces `.env.yml`, which has the variables of Molecule scenarios.",
         "TMPDIR": "Folder for temporary files. If it is set, base images are built there and not "
         "in memory.",
         "NO_COLOR": "Any text turns colors off.",

@@ -88,3 +88,17 @@ def test_a_node_stays_manageable_without_the_login_of_root(tmp_path, monkeypatch
         assert user() == "provision"
     finally:
         provision("down", "--yes")
+
+
+@pytest.mark.long
+def test_a_kept_scenario_runs_the_handlers_that_a_failure_has_left():
+    tasks = Path("tasks/main.yml").read_text()
+    write("tasks/main.yml", f"{tasks}- fail:\n")
+    kept = cluster_in(provision("test", "--keep-on-failure", expect=2))
+    try:
+        write("tasks/main.yml", tasks)
+        output = provision("test", "--on", kept, "--no-tests")
+        assert output.count("RUNNING HANDLER") == 2
+        assert "passed, but no check has verified it" in output
+    finally:
+        provision("--cluster", kept, "down", "--yes")

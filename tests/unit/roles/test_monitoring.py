@@ -156,7 +156,7 @@ def test_role_consul_creates_the_token_that_role_monitoring_uses() -> None:
 def test_each_alert_has_a_summary_a_severity_and_a_test() -> None:
     groups = yaml.safe_load(render("alerts.yml.j2", **monitoring_variables()))["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
-    assert len(rules) == 10
+    assert len(rules) == 14
     assert all(rule["annotations"]["summary"] and rule["labels"]["severity"] for rule in rules)
     alert_tests = "".join(
         file.read_text()
