@@ -52,6 +52,7 @@ class Settings:
         ansible_errors: show the error that ends the command as ansible-playbook does.
         passwords: the passwords of servers and vaults.
         subscribers: also get the events of `provision play`, if another command runs it.
+        pending_handlers: the file for such a run, whose inventory may be temporary.
         check: only show the steps of a change.
     """
 
@@ -62,6 +63,7 @@ class Settings:
     ansible_errors: bool = False
     passwords: CommandPasswords = field(default_factory=CommandPasswords)
     subscribers: Sequence[Subscriber] = ()
+    pending_handlers: Path | None = field(default=None, kw_only=True)
     check: bool = False
     _warnings: set[str] = field(default_factory=set, init=False)
 

@@ -211,7 +211,7 @@ def command(
 
     values["verbosity"] = common.verbosity
     values["strict"] = strict
-    values["pending_handlers"] = pending_handlers_file(sources)
+    values["pending_handlers"] = common.pending_handlers or pending_handlers_file(sources)
     options = _options(values, vault, _ask_step if step else None, configured)
     if flush_cache:
         _flush_cache(options, inventory)

@@ -118,6 +118,8 @@ def command(
     from provision.cli.testing.molecule import options as scenario_options
     from provision.cli.testing.molecule import sequence
     from provision.cli.testing.molecule.scenario import Scenario
+    from provision.cluster.project.workspace import PENDING_HANDLERS_FILE
+    from provision.machines.places import cluster_folder
     from provision.machines.releases import release
 
     given = settings(ctx)
@@ -171,6 +173,10 @@ def command(
     configured = read_settings(os.environ | (scenario.variables if scenario else {}), warn=False)
     with selection as common, stages.own_folder(reports, common.cluster) as folder:
         given.named = common.named  # The commands in hints must not lead to another cluster.
+        if not playing.get("sources"):
+            common.pending_handlers = (
+                cluster_folder(common.workspace, common.cluster) / PENDING_HANDLERS_FILE
+            )
         trial = stages.Trial(
             common=common,
             runner=runners.named(runner, common, folder / stages.CODE_QUALITY),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -98,7 +99,9 @@ def find_role(
     raise MissingFile(
         f"there is no role '{name}'",
         at=at,
-        hint=did_you_mean(name, roles) or _location_hint(folders),
+        hint=f"run `ansible-galaxy role install {name}`, or {_location_hint(folders)}"
+        if re.fullmatch(r"[\w-]+\.[\w-]+", name)
+        else did_you_mean(name, roles) or _location_hint(folders),
     )
 
 

@@ -108,10 +108,12 @@ def _load(path: Path, password: str | None) -> tuple[PKey | None, str]:
 def _refused(hop: Hop, host: str, tried: list[str], accepted_methods: list[str]) -> Unreachable:
     offered = ", ".join(tried) if tried else "nothing: no key was found and no password given"
     suffix = f" The server accepts: {', '.join(accepted_methods)}." if accepted_methods else ""
+    is_node = any(Path(key).with_name("state.json").exists() for key in hop.key_files)
+    first = "run `provision status`, which looks for another login; or " if is_node else ""
     return Unreachable(
         f"{hop.where}: permission denied. Tried {offered}.{suffix}",
         host=host,
-        hint=f"check the user name, {_authorize_key_hint(hop)}, or set "
+        hint=f"{first}check the user name, {_authorize_key_hint(hop)}, or set "
         "ansible_ssh_private_key_file; add a key with a passphrase to ssh-agent (ssh-add)",
     )
 

@@ -56,6 +56,8 @@ def scp(
 
     SOURCE and TARGET are local paths or MACHINE:PATH.
     """
+    from provision.cluster.connections.login_choice import fall_back
+    from provision.cluster.connections.node_ssh import NO_CONNECTION
     from provision.cluster.connections.reach import run
     from provision.cluster.machine.transfer import copy_command
 
@@ -68,7 +70,10 @@ def scp(
     with copy_command(
         find, source, target, recursive=recursive, quiet=quiet, delta=delta
     ) as command:
-        return run(machines, command)
+        code = run(machines, command)
+    if code == NO_CONNECTION and [m for m in machines if fall_back(m.cluster, [m.name])]:
+        click.echo("hint: run the same command again", err=True)
+    return code
 
 
 @click.command("mount")

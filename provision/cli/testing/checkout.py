@@ -195,6 +195,7 @@ def _install(file: Path, content: Any, root: Path, configured: AnsibleSettings) 
                 (folder / "complete").touch()
                 return folder
             lines = result.stderr.decode(errors="replace").strip().splitlines()
+            lines = [line for line in lines if "--ignore-errors" not in line]
             errors = [line for line in lines if "[ERROR]" in line or "NOT installed" in line]
             problem = " ".join((errors or lines)[-_SHOWN_LINES:])
     problem = re.sub(r"://[^/\s]*@", "://********@", problem)

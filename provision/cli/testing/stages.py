@@ -159,6 +159,8 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
             yield record
             record.exit_code = 0
         except ProvisionError as error:
+            if isinstance(error, DataError):  # `provision play` exits with 1 for a missing role.
+                error.exit_code = _EXIT_INVALID
             record.error, record.exit_code = error.render(), error.exit_code
             raise
         finally:
@@ -183,11 +185,7 @@ def _stay_root(cluster: Cluster, file: Path) -> list[str]:
 
 def check_syntax(trial: Trial, arguments: Sequence[str]) -> None:
     """Raise an error with the same exit code for every mistake, unlike ansible-playbook."""
-    try:
-        code = trial.runner.check(arguments)
-    except DataError as error:
-        error.exit_code = _EXIT_INVALID
-        raise
+    code = trial.runner.check(arguments)
     require_success(_EXIT_INVALID if code == 1 else code, f"{trial.title} is not valid")
 
 

@@ -83,7 +83,7 @@ def use_requested(cluster: Cluster, sessions: Sessions, names: Collection[str]) 
             raise UsageError(
                 f"the login of {name} cannot change to {user}: {problem}",
                 hint=f"give the user the key in {cluster.store.private_key}.pub and sudo without a "
-                "password, or omit ansible_user",
+                "password, and allow its login in sshd_config; or omit ansible_user",
             )
     _use(cluster, nodes, user)
 
