@@ -118,8 +118,7 @@ def command(
     from provision.cli.testing.molecule import options as scenario_options
     from provision.cli.testing.molecule import sequence
     from provision.cli.testing.molecule.scenario import Scenario
-    from provision.cluster.project.workspace import PENDING_HANDLERS_FILE
-    from provision.machines.places import cluster_folder
+    from provision.machines.places import PENDING_HANDLERS_FILE, cluster_folder
     from provision.machines.releases import release
 
     given = settings(ctx)
