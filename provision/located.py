@@ -180,10 +180,21 @@ class _Loader(_BoundedLoader):
         return super().construct_object(node, deep)
 
 
+class Replacement:
+    """A Compose value that replaces earlier ones: ``!override``, or None for ``!reset``."""
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+
 class _ComposeLoader(_Loader):
     """Read ``53:53``, ``yes``, ``=`` and ``2024-13-45`` as text, as Docker does."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag in ("!reset", "!override"):
+            is_kept, plain = node.tag == "!override", copy.copy(node)
+            plain.tag = self.resolve(type(node), node.value, (not getattr(node, "style", ""), True))
+            return Replacement(self.construct_object(plain, deep=True) if is_kept else None)
         if node.tag.endswith((":value", ":timestamp")):
             node.tag = _STRING_TAG
         if node.tag.endswith((":int", ":float")) and ":" in node.value:

@@ -7,17 +7,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from provision.agent.docker.registries import full_name, is_id
+from provision.compose.long_form import CONTENT_KEY
 from provision.compose.section import Section
 from provision.errors import DataError
 
 _KEYS = (
     "args", "cache_from", "context", "dockerfile", "labels", "network", "no_cache", "pull",
-    "target",
+    "secrets", "target",
 )  # fmt: skip
+_BUILDKIT = re.compile(rb"(?im)^\s*(RUN[\s\\]+(--|<<)|(COPY|ADD)\s.*(--(chmod|link)|<<))")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,16 +41,27 @@ class Build:
     platform: str | None
     no_cache: bool
     pull: bool
+    secrets: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+
+    @property
+    def needs_buildkit(self) -> bool:
+        """Return whether Docker's classic builder would refuse the build."""
+        return bool(self.secrets or _BUILDKIT.search(self.dockerfile.read_bytes()))
 
 
 def take_builds(
-    stack: str, services: Section, folder: Path, variables: Mapping[str, str]
+    stack: str,
+    services: Section,
+    folder: Path,
+    variables: Mapping[str, str],
+    secrets: Section | None = None,
 ) -> list[Build]:
     """Remove the ``build:`` sections from services, name their images, and return the builds.
 
     Parameters:
         folder: the folder that relative paths start from.
         variables: the values of build arguments that have none.
+        secrets: the top-level secrets.
 
     Raises:
         DataError: a section is invalid, or its folder or Dockerfile does not exist.
@@ -61,6 +74,7 @@ def take_builds(
         if "@" in image or is_id(image):
             raise service.invalid("image", "a name for a build", "write NAME or NAME:TAG")
         build = _build(service, full_name(image), folder, variables)
+        build = replace(build, secrets=_secrets(service, secrets))
         if builds.setdefault(build.image, build) != build:
             raise DataError(
                 f"{service.name} builds image {image} with other settings than an earlier service",
@@ -81,6 +95,28 @@ def require_images(services: Section) -> None:
             raise DataError(
                 f"{service.name} has no image", at=service.at, hint="add --build to build it"
             )
+
+
+def build_secrets(service: Section) -> list[Section]:
+    """Return the entries of ``build.secrets`` in their long form."""
+    if not isinstance(service.raw("build"), dict):
+        return []
+    build = service.section("build")
+    entries = (e if isinstance(e, dict) else {"source": e} for e in build.items("secrets"))
+    return [Section(entry, f"{build.name}.secrets", build.location("secrets")) for entry in entries]
+
+
+def _secrets(service: Section, declared: Section | None) -> dict[str, bytes]:
+    contents = {}
+    for entry in build_secrets(service):
+        source = entry.text("source") or ""
+        content = declared.section(source).raw(CONTENT_KEY) if declared else None
+        if content is None:
+            raise entry.invalid("source", "a top-level secret with `file` or `environment`")
+        if not re.fullmatch(r"[\w./-]+", target := entry.text("target") or source):
+            raise entry.invalid("target", "a name of letters, digits, '_', '.' and '-'")
+        contents[target] = content
+    return contents
 
 
 def _default_name(stack: str, service: str) -> str:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.compose.stack import Stack
 from provision.compose.swarm_rules import check_service
@@ -39,19 +40,25 @@ class SwarmObjects:
 
 
 def check_stack(stack: Stack, swarm: SwarmObjects) -> None:
-    """Raise DataError for the first part of a stack that the swarm would refuse.
+    """Raise DataError for the parts of a stack that the swarm would refuse.
 
     A stack that a program has built has no lines to point to, and is left to the Engine.
     """
     if not stack.sections:
         return
+    mistakes = Mistakes()
     for spec, section in _with_sections(stack, "services"):
-        check_service(section, spec)
-    _check_service_names(stack, swarm.services)
-    _check_ports(stack, swarm.services)
-    _check_networks(stack, swarm.networks)
-    _check_stored(stack, "secrets", swarm.secrets)
-    _check_stored(stack, "configs", swarm.configs)
+        with mistakes.collect():
+            check_service(section, spec)
+    for check in (_check_service_names, _check_ports):
+        with mistakes.collect():
+            check(stack, swarm.services)
+    with mistakes.collect():
+        _check_networks(stack, swarm.networks)
+    for kind, rows in (("secrets", swarm.secrets), ("configs", swarm.configs)):
+        with mistakes.collect():
+            _check_stored(stack, kind, rows)
+    mistakes.raise_all()
 
 
 def _with_sections(stack: Stack, kind: str) -> Iterator[tuple[dict[str, Any], Section]]:

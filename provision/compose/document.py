@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Any
 
+from provision.compose.dotenv import parse_dotenv
 from provision.compose.interpolation import Variables
 from provision.compose.long_form import ORIGINS, LongForm
+from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.compose.sources import Source
 from provision.errors import DataError, Location
-from provision.located import LocatedDict, LocatedList, parse_compose
+from provision.located import LocatedDict, LocatedList, Replacement, parse_compose
+from provision.text_files import decode
 
 PARTS = ("services", "networks", "volumes", "secrets", "configs")
 _REPLACED_LISTS = frozenset({"command", "entrypoint", "test"})
 # Two entries of these lists are the same if this key has the same value.
 _IDENTITY_KEYS = {"volumes": "target", "secrets": "source", "configs": "source"}
+
+_Keys = tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,39 +42,166 @@ class Document:
 
 
 def read_document(
-    sources: Sequence[Source], variables: Mapping[str, str], ignored_keys: Sequence[str] = ()
+    sources: Sequence[Source],
+    variables: Mapping[str, str],
+    ignored_keys: Sequence[str] = (),
+    mistakes: Mistakes | None = None,
 ) -> Document:
     """Read compose files and merge them. Later files override earlier ones.
 
     Parameters:
         variables: the values for ``${NAME}``.
         ignored_keys: more top-level keys to accept.
+        mistakes: receives the errors after which reading can continue.
 
     Raises:
         DataError: a file is not YAML or not a compose file, or a required variable is not set.
     """
-    warnings: list[str] = []
-    interpolation = Variables(variables, warnings)
-    long_form = LongForm(variables, warnings)
-    merged: dict[str, Any] = {part: {} for part in PARTS}
+    reader = _Reader(variables, ignored_keys, mistakes or Mistakes(stops=True), [])
+    merged = reader.read(sources)
     at = Location(sources[-1].name) if sources else Location("compose")
-    for source in sources:
-        start = Location(source.name)
-        data = source.content
+    parts = {part: Section(merged[part], part, at) for part in PARTS}
+    return Document(parts, reader.warnings, at if sources else None)
+
+
+@dataclass
+class _Reader:
+    """Reads the files of one project. ``chain`` has what includes or extends the current one."""
+
+    variables: Mapping[str, str]
+    ignored_keys: Sequence[str]
+    mistakes: Mistakes
+    warnings: list[str]
+    env_reading: str | None = None
+    chain: tuple[str, ...] = ()
+
+    def read(self, sources: Sequence[Source]) -> dict[str, Any]:
+        merged: dict[str, Any] = {part: {} for part in PARTS}
+        files = [(source, *self._parse(source)) for source in sources]
+        for source, file, replaced in files:
+            for entry in file.items("include"):
+                merged = merge("", merged, self._include(entry, source, file.location("include")))
+            merged = _without(merged, replaced)
+            for part in PARTS:
+                entries = self._expand(part, file.raw(part), source)
+                if part != "services" and entries:
+                    _redeclare(merged.get(part, {}), Section(entries, part, file.at), self.warnings)
+                for name in entries or () if part == "services" else ():
+                    with self.mistakes.collect(name):
+                        entries[name] = self._extend(name, entries[name], source, replaced)
+                merged[part] = merge(part, merged.get(part, {}), entries)
+        return merged
+
+    def _parse(self, source: Source) -> tuple[Section, list[_Keys]]:
+        start, data = Location(source.name), source.content
         if isinstance(data, str):
             data = parse_compose(data, source.name)
-        file = Section(interpolation.fill(data, start), source.name, start)
+        replaced: list[_Keys] = []
+        data = _without_tags(data, (), replaced)
+        data = Variables(self.variables, self.warnings, self.mistakes).fill(data, start)
+        file = Section(data, source.name, start)
         if not file:
             raise DataError("this compose file is empty", at=start)
-        file.allow_only((*PARTS, "version", *ignored_keys))
-        _check_version(file)
-        for part in PARTS:
-            entries = long_form.expand(part, file.raw(part), source)
-            if part != "services" and entries:
-                _redeclare(merged[part], Section(entries, part, start), warnings)
-            merged[part] = merge(part, merged[part], entries)
-    parts = {part: Section(merged[part], part, at) for part in PARTS}
-    return Document(parts, warnings, at if sources else None)
+        with self.mistakes.collect():
+            file.allow_only((*PARTS, "version", "include", *self.ignored_keys))
+            if "version" not in self.ignored_keys:
+                _check_version(file)
+            own = file.section("x-provision")
+            self.env_reading = own.choice("env_file", ("compose", "literal")) or self.env_reading
+        return file, replaced
+
+    def _expand(self, part: str, data: Any, source: Source) -> Any:
+        long_form = LongForm(self.variables, self.warnings, self.mistakes)
+        long_form.env_reading = self.env_reading
+        entries = long_form.expand(part, data, source)
+        for service in (entries or {}).values() if self.chain and part == "services" else ():
+            build = service.get("build")
+            if isinstance(build, dict) and (context := build.get("context")):
+                build["context"] = posixpath.join(source.folder, str(context))
+        return entries
+
+    def _extend(self, name: str, service: Any, source: Source, replaced: list[_Keys]) -> Any:
+        at = Section(service, name, Location(source.name)).location("extends")
+        if (given := service.pop("extends", None)) is None:
+            return service
+        given = given if isinstance(given, dict) else {"service": given}
+        extends = Section(given, f"services.{name}.extends", at)
+        extends.allow_only(("service", "file"))
+        base, path = extends.text("service") or "", extends.text("file")
+        source = _beside(source, path, at) if path else source
+        reader = self._enter(f"{base} in {source.name}", at)
+        file, inner = reader._parse(source)
+        if base not in file.section("services").names():
+            raise extends.invalid("service", f"a service of {source.name}")
+        entries = reader._expand("services", {base: file.section("services").raw(base)}, source)
+        inherited = reader._extend(base, entries[base], source, inner)
+        own = [keys[2:] for keys in replaced if keys[:2] == ("services", name)]
+        return merge(name, _without(inherited, own), service)
+
+    def _include(self, given: Any, source: Source, at: Location) -> dict[str, Any]:
+        """Read another project, with its own folder and its own .env."""
+        entry = Section(given if isinstance(given, dict) else {"path": given}, "include", at)
+        entry.allow_only(("path", "project_directory", "env_file"))
+        sources = [_beside(source, path, at) for path in entry.texts("path", single=True)]
+        if not sources:
+            raise entry.invalid("path", "a Compose file")
+        directory = entry.text("project_directory")
+        folder = posixpath.join(source.folder, directory, "") if directory else sources[0].folder
+        env_files = [_beside(source, path, at) for path in entry.texts("env_file", single=True)]
+        with suppress(DataError):
+            env_files = env_files or [_beside(source, f"{folder}.env", at)]
+        values: dict[str, str] = {}
+        for file in env_files:
+            values |= parse_dotenv(file.content, file.name, self.variables, self.warnings)
+        reader = replace(self._enter(sources[0].name, at), variables={**values, **self.variables})
+        merged = reader.read([replace(included, folder=folder) for included in sources])
+        for service in merged["services"].values():
+            if isinstance(service.get("build"), dict):
+                service["build"].setdefault("context", folder)
+        return merged
+
+    def _enter(self, name: str, at: Location) -> _Reader:
+        if name in self.chain:
+            raise DataError(f"{name} refers to itself", at=at, hint="remove this reference")
+        return replace(self, chain=(*self.chain, name))
+
+
+def _beside(source: Source, path: str, at: Location) -> Source:
+    path = posixpath.normpath(posixpath.join(source.folder, path))
+    folder = posixpath.join(posixpath.dirname(path), "")
+    return Source(decode(source.read(path, at), path), path, folder, source.read, home=source.home)
+
+
+def _without_tags(data: Any, keys: _Keys, replaced: list[_Keys]) -> Any:
+    """Return data without ``!reset`` and ``!override``, and add their places to ``replaced``."""
+    if isinstance(data, list) and any(isinstance(item, Replacement) for item in data):
+        raise DataError(
+            f"an entry of {'.'.join(keys)} has a tag",
+            at=getattr(data, "at", None),
+            hint="put the tag before the whole list",
+        )
+    if not isinstance(data, dict):
+        return data
+    plain = _merge_mappings(data, {})
+    for key, value in data.items():
+        is_tagged = isinstance(value, Replacement)
+        replaced += [(*keys, str(key))] * is_tagged
+        plain[key] = _without_tags(value.value if is_tagged else value, (*keys, str(key)), replaced)
+        if is_tagged and value.value is None:
+            del plain[key]
+    return plain
+
+
+def _without(data: Any, places: Sequence[_Keys]) -> Any:
+    """Return a copy of nested mappings without the values at some places."""
+    for first, *rest in filter(None, places):
+        if isinstance(data, dict) and first in data:
+            data = _merge_mappings(data, {})
+            if rest:
+                data[first] = _without(data[first], [tuple(rest)])
+            else:
+                del data[first]
+    return data
 
 
 def _check_version(file: Section) -> None:

@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from provision.compose.mistakes import Mistakes
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, LocatedStr, location_of
 
@@ -25,7 +26,10 @@ class Variables:
         warnings: receives one warning per variable that has neither a value nor a default.
     """
 
-    def __init__(self, values: Mapping[str, str], warnings: list[str]) -> None:
+    def __init__(
+        self, values: Mapping[str, str], warnings: list[str], mistakes: Mistakes | None = None
+    ) -> None:
+        self._mistakes = mistakes or Mistakes(stops=True)
         self._values = values
         self._warnings = warnings
 
@@ -48,7 +52,10 @@ class Variables:
             return items
         if isinstance(data, str) and "$" in data:
             location = location_of(data) or at
-            return LocatedStr(self.text(data, location), location, unsafe=True)
+            text = "1"  # It fits most settings, so a mistake causes no others.
+            with self._mistakes.collect():
+                text = self.text(data, location)
+            return LocatedStr(text, location, unsafe=True)
         return data
 
     def text(self, text: str, at: Location) -> str:

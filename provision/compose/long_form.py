@@ -12,6 +12,8 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from provision.compose.env_files import read_env_files
+from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section, text_of
 from provision.compose.sources import Source, bind_source, earlier_bind_source, read_file
 from provision.errors import DataError, Location
@@ -21,6 +23,8 @@ CONTENT_KEY = "\0data"
 """The key that holds the content of a secret or config."""
 EARLIER_SOURCE_KEY = "x-\0earlier"
 """The key of a bind mount that holds the result of ``earlier_bind_source``."""
+PROJECT_KEY = "x-\0project"
+"""The key of a bind mount that says whether its source is a file or folder of the project."""
 ORIGINS = ("file", "content", "environment", "external")
 """The keys that say where a secret or config comes from."""
 PROPAGATIONS = ("shared", "slave", "private", "rshared", "rslave", "rprivate")
@@ -34,7 +38,7 @@ _PORT = re.compile(
     r"(?P<target>\d+(?:-\d+)?)(?:/(?P<protocol>tcp|udp|sctp)?)?$",
     re.IGNORECASE,
 )
-_ALL_ADDRESSES = (None, "0.0.0.0", "[::]")
+_ALL_ADDRESSES = (None, "0.0.0.0", "[::]", "::")
 _IGNORED_VOLUME_OPTIONS = ("z", "Z", "consistent", "cached", "delegated")
 
 
@@ -46,7 +50,14 @@ class LongForm:
         warnings: receives warnings about ambiguous paths.
     """
 
-    def __init__(self, variables: Mapping[str, str], warnings: list[str] | None = None) -> None:
+    def __init__(
+        self,
+        variables: Mapping[str, str],
+        warnings: list[str] | None = None,
+        mistakes: Mistakes | None = None,
+    ) -> None:
+        self.env_reading: str | None = None
+        self._mistakes = mistakes or Mistakes(stops=True)
         self._variables = variables
         self._warnings = [] if warnings is None else warnings
 
@@ -58,17 +69,30 @@ class LongForm:
         expanded = _copy(data)
         for name, section in entries.sections():
             if part == "services":
-                expanded[name] = self._service(section, _copy(entries.raw(name)), source)
-                if "build" in section:
-                    expanded[name]["build"] = _long_build(section)
+                expanded[name] = self._valid_settings(
+                    name, section, _copy(entries.raw(name)), source
+                )
             elif part in ("secrets", "configs"):
-                expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
+                expanded[name] = {CONTENT_KEY: b"invalid"}
+                with self._mistakes.collect():
+                    expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
             elif "labels" in section:
                 expanded[name] = _copy(entries.raw(name))
                 expanded[name]["labels"] = _located(
                     section.labels("labels"), section.location("labels")
                 )
         return expanded
+
+    def _valid_settings(
+        self, name: str, section: Section, service: LocatedDict, source: Source
+    ) -> LocatedDict:
+        """Expand each setting of a service by itself, and leave out those with a mistake."""
+        together = ("environment", "env_file")
+        for keys in (together, *((key,) for key in section.names() if key not in together)):
+            settings = LocatedDict({key: service.pop(key) for key in keys if key in service})
+            with self._mistakes.collect(name):
+                service.update(self._service(section.only(*keys), settings, source))
+        return service
 
     def _service(self, section: Section, service: LocatedDict, source: Source) -> LocatedDict:
         for key, expand_entry in (
@@ -79,7 +103,9 @@ class LongForm:
                 service[key] = _expand_list(section, key, expand_entry)
         for mount in service.get("volumes") or ():
             self._resolve_bind(mount, source, location_of(mount) or section.location("volumes"))
-        for key in ("dns", "dns_search"):
+        if "build" in section:
+            service["build"] = _long_build(section)
+        for key in ("dns", "dns_search", "tmpfs"):
             if isinstance(section.raw(key), str):
                 service[key] = [section.raw(key)]
         if "environment" in section or "env_file" in section:
@@ -92,30 +118,27 @@ class LongForm:
             service["extra_hosts"] = _located(
                 _extra_hosts(section), section.location("extra_hosts")
             )
-        if isinstance(section.raw("networks"), list):
-            networks = dict.fromkeys(section.texts("networks"))
-            service["networks"] = _located(networks, section.location("networks"))
-        if "deploy" in section:
-            deploy = section.section("deploy")
-            if "labels" in deploy:
-                service["deploy"] = _copy(section.raw("deploy"))
-                service["deploy"]["labels"] = _located(
-                    deploy.labels("labels"), deploy.location("labels")
-                )
+        for key in (k for k in ("networks", "depends_on") if isinstance(section.raw(k), list)):
+            service[key] = _located(dict.fromkeys(section.texts(key)), section.location(key))
+        if "labels" in (deploy := section.section("deploy")):
+            service["deploy"] = _copy(section.raw("deploy"))
+            service["deploy"]["labels"] = _located(
+                deploy.labels("labels"), deploy.location("labels")
+            )
         return service
 
     def _resolve_bind(self, mount: dict[str, Any], source: Source, at: Location) -> None:
         path = mount.get("source")
         if path and isinstance(path, str) and mount.get("type") == "bind":
             mount["source"] = bind_source(source, path, at, self._variables)
+            is_inside = f"{mount['source']}/".startswith(source.folder) and source.folder != "/"
+            mount[PROJECT_KEY] = is_inside or not path.startswith(("/", "~"))
             mount[EARLIER_SOURCE_KEY] = earlier_bind_source(source, path)
 
     def _environment(self, section: Section, source: Source) -> LocatedDict:
-        values: dict[str, str | None] = {}
-        for path in section.texts("env_file", single=True):
-            at = section.location("env_file")
-            content = read_file(source, path, at, self._warnings)
-            values.update(_parse_env_file(content, path, at, self._variables))
+        values: dict[str, str | None] = dict(
+            read_env_files(section, source, self._variables, self.env_reading, self._warnings)
+        )
         values.update(section.pairs("environment"))
         environment = {
             name: self._variables.get(name) if value is None else value
@@ -153,13 +176,15 @@ def _expand_list(
     section: Section, key: str, expand_entry: Callable[[str, Location], list[LocatedDict]]
 ) -> LocatedList:
     """Return a list in which the short-form entries are expanded to mappings."""
-    expanded = LocatedList()
+    expanded, mistakes = LocatedList(), Mistakes()
     expanded.at = section.location(key)
     for entry in section.items(key):
         if isinstance(entry, dict):
             expanded.append(entry)
         else:
-            expanded += expand_entry(text_of(entry), location_of(entry) or section.location(key))
+            with mistakes.collect():
+                expanded += expand_entry(text_of(entry), location_of(entry) or expanded.at)
+    mistakes.raise_all()
     return expanded
 
 
@@ -171,11 +196,7 @@ def expand_port(text: str, at: Location) -> list[LocatedDict]:
             f"'{text}' is not a port", at=at,
             hint='write "80", "8080:80", "8080:80/udp" or a range',
         )  # fmt: skip
-    if match["address"] not in _ALL_ADDRESSES:
-        raise DataError(
-            f"'{text}' has an address, but a swarm publishes ports on all addresses of a node",
-            at=at, hint="remove the address",
-        )  # fmt: skip
+    refuse_address(match["address"], f"'{text}'", at)
     targets = _port_range(match["target"], at)
     published = [] if match["published"] == "0" else _port_range(match["published"], at)
     if published and len(targets) == 1:
@@ -188,6 +209,17 @@ def expand_port(text: str, at: Location) -> list[LocatedDict]:
         _mapping(at, target=target, published=port, protocol=protocol, mode="ingress")
         for target, port in zip(targets, published or unpublished, strict=True)
     ]
+
+
+def refuse_address(address: str | None, port: str, at: Location) -> None:
+    """Raise DataError for a port that is meant for only one address."""
+    if address not in _ALL_ADDRESSES:
+        raise DataError(
+            f"{port} has an address, but a swarm publishes ports on all addresses of a node",
+            at=at,
+            hint="remove this port to keep it private: services reach each other without it, and "
+            "`provision deploy exec` runs a client in the service",
+        )
 
 
 def _port_range(text: str | None, at: Location) -> list[int]:
@@ -257,34 +289,6 @@ def _long_build(section: Section) -> Any:
                 with suppress(DataError):
                     build[key] = section.section("build").pairs(key)
     return build
-
-
-def _parse_env_file(
-    data: bytes, name: str, at: Location, variables: Mapping[str, str]
-) -> dict[str, str]:
-    """Parse ``KEY=value`` lines. A name without ``=`` is looked up in the variables.
-
-    Raises:
-        DataError: the file is not UTF-8, or a line does not start with the name of a variable.
-    """
-    try:
-        content = data.decode("utf-8")
-    except UnicodeDecodeError:
-        raise DataError(f"{name} is not UTF-8", at=at) from None
-    values: dict[str, str] = {}
-    for number, line in enumerate(content.lstrip("\ufeff").split("\n"), 1):
-        text = line.strip()
-        if not text or text.startswith("#"):
-            continue
-        key, separator, value = text.partition("=")
-        if not key or any(character.isspace() for character in key):
-            raise DataError(
-                f"'{key}' is not the name of a variable", at=Location(name, number, 1),
-                hint="write KEY=value, or # in front of a comment",
-            )  # fmt: skip
-        if separator or key in variables:
-            values[key] = value if separator else str(variables[key])
-    return values
 
 
 def _mapping(at: Location, **fields: Any) -> LocatedDict:

@@ -8,6 +8,7 @@ from typing import Any
 
 from provision.agent.quantities import nanoseconds, size
 from provision.agent.task import ModuleFailed
+from provision.compose.mistakes import Mistakes
 from provision.errors import DataError, Location, did_you_mean
 from provision.located import location_of
 
@@ -66,14 +67,23 @@ class Section:
     def allow_only(self, known: Iterable[str]) -> None:
         """Raise DataError for a key that is neither known nor an extension (``x-``)."""
         names = set(known)
-        for key in self._data:
-            if key in names or key.startswith("x-"):
-                continue
-            raise DataError(
-                f"{self.name} has no '{key}'",
-                at=self._key_at.get(key) or self.at,
-                hint=did_you_mean(key, names) or f"use one of: {', '.join(sorted(names))}",
-            )
+        mistakes = Mistakes()
+        for key in (key for key in self._data if key not in names and not key.startswith("x-")):
+            with mistakes.collect():
+                raise DataError(
+                    f"{self.name} has no '{key}'",
+                    at=self._key_at.get(key) or self.at,
+                    hint=did_you_mean(key, names) or f"use one of: {', '.join(sorted(names))}",
+                )
+        mistakes.raise_all()
+
+    def only(self, *keys: str, **more: Any) -> Section:
+        """Return a copy with some of the keys, and with defaults."""
+        part = Section(
+            more | {k: self._data[k] for k in keys if k in self._data}, self.name, self.at
+        )
+        part._key_at = self._key_at
+        return part
 
     def raw(self, key: str) -> Any:
         return self._data.get(key)

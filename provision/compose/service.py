@@ -14,7 +14,7 @@ from typing import Any
 
 from provision.agent.docker.stack_specs import IMAGE_LABEL, STACK_LABEL
 from provision.compose.container import container_spec
-from provision.compose.long_form import LAST_PORT
+from provision.compose.long_form import LAST_PORT, refuse_address
 from provision.compose.names import PREDEFINED_NETWORKS, Names
 from provision.compose.section import Section, without_none
 from provision.errors import DataError
@@ -51,7 +51,6 @@ REFUSED_KEYS = {
     "cpus": "use deploy.resources.limits.cpus",
     "cpuset": "use deploy.resources.limits.cpus",
     "credential_spec": "remove it; it is for Windows containers",
-    "extends": "use a YAML anchor, or several compose files",
     "isolation": "remove it; it is for Windows containers",
     "mem_limit": "use deploy.resources.limits.memory",
     "memswap_limit": "use deploy.resources.limits.memory",
@@ -135,7 +134,10 @@ def _ports(section: Section) -> list[dict[str, Any]]:
     ports = []
     taken = set()
     for port in section.entries("ports"):
-        port.allow_only(("target", "published", "protocol", "mode", "name", "app_protocol"))
+        port.allow_only(
+            ("target", "published", "protocol", "mode", "name", "app_protocol", "host_ip")
+        )
+        refuse_address(port.text("host_ip"), port.name, port.at)
         target, published = port.number("target", 1), port.number("published", 0)
         if target is None:
             raise DataError(f"{port.name} has no target", at=port.at)

@@ -9,6 +9,7 @@ from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.compose.document import Document, read_document
+from provision.compose.mistakes import Mistakes
 from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
 from provision.compose.section import Section, without_none
 from provision.compose.service import service_spec
@@ -28,6 +29,8 @@ class Stack:
         warnings: messages about unset variables and ignored keys.
         sections: per kind of object, the declaration of each object, in the same order. It
             is empty for a stack that does not come from files.
+        dependencies: maps a service to the others that come before it, each with its condition:
+            ``started``, ``healthy`` or ``completed``.
     """
 
     name: str
@@ -39,6 +42,7 @@ class Stack:
     sections: Mapping[str, Sequence[Section]] = field(
         default_factory=dict, repr=False, compare=False
     )
+    dependencies: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""
@@ -75,17 +79,25 @@ def check_stack_name(name: str) -> None:
         )
 
 
-def stack_of(name: str, document: Document) -> Stack:
+def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) -> Stack:
     """Return the stack that merged compose files describe. Raises DataError."""
     parts, warnings = document.parts, document.warnings
     if not parts["services"]:
         raise DataError("this compose file has no services", at=document.at)
     names = Names(name, parts)
-    services = [
-        service_spec(section, key, names, warnings) for key, section in parts["services"].sections()
-    ]
+    mistakes, services, networks = mistakes or Mistakes(stops=True), [], []
+    for key, section in parts["services"].sections():
+        count = len(services)
+        with mistakes.collect():
+            services.append(service_spec(section, key, names, warnings))
+        # A service's first mistake must not hide its others.
+        for setting in section.names() if len(services) == count else ():
+            with mistakes.collect():
+                service_spec(section.only(setting, image="any"), key, names, [])
     network_keys = sorted(names.used_networks)
-    networks = [_network(name, key, parts["networks"]) for key in network_keys]
+    for key in network_keys:
+        with mistakes.collect():
+            networks.append(_network(name, key, parts["networks"]))
     sections = {
         kind: [section for _, section in parts[kind].sections()]
         for kind in ("services", "secrets", "configs")

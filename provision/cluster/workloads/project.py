@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from provision.cluster.workloads.stacks import read_sources
-from provision.compose.build import Build, require_images, take_builds
-from provision.compose.document import read_document
+from provision.compose import for_swarm
+from provision.compose.build import Build, build_secrets, require_images, take_builds
+from provision.compose.document import Document, read_document
 from provision.compose.dotenv import parse_dotenv
 from provision.compose.image_names import check_image_names
+from provision.compose.mistakes import Mistakes
+from provision.compose.section import Section
 from provision.compose.service import IGNORED_KEYS
 from provision.compose.stack import Stack, check_stack_name, stack_of
+from provision.compose.swarm_rules import check_service
 from provision.errors import DataError, UsageError
 from provision.text_files import read_bytes
 
@@ -63,6 +67,7 @@ def read_project(
     warn: Callable[[str], None],
     *,
     build: bool = False,
+    profiles: Sequence[str] = (),
 ) -> Project:
     """Read and validate a project, without contacting a node.
 
@@ -70,6 +75,7 @@ def read_project(
         environment: variables that override those in the files.
         warn: called with each warning, also before an error, which the warning may explain.
         build: read the ``build:`` sections.
+        profiles: the active profiles. The default is COMPOSE_PROFILES.
 
     Raises:
         DataError: a file is invalid.
@@ -82,21 +88,58 @@ def read_project(
         values |= _read_variables(Path(file), {**values, **environment}, warnings)
     variables = _TrackedVariables({**values, **environment})
     sources = read_sources(files.compose)
-    document = None
+    profiles = profiles or variables.get("COMPOSE_PROFILES", "").replace(",", " ").split()
+    document, mistakes = None, Mistakes()
+    builds: list[Build] = []
     try:
-        document = read_document(sources, variables, ignored_keys=("name",))
-        services = document.parts["services"]
-        check_image_names(services)
-        builds = take_builds(name, services, Path(sources[0].folder), variables) if build else []
-        require_images(services)
-        if build and not builds:
-            warnings.append("--build has no effect, because no service has a build section")
-        return Project(stack_of(name, document), builds)
+        with mistakes.collect():
+            document = read_document(sources, variables, ("name", "version"), mistakes)
+            document = for_swarm.with_profiles(document, profiles, mistakes)
+            services, secrets = document.parts["services"], document.parts["secrets"]
+            document = _without_build_secrets(document)
+            dependencies = for_swarm.translate(name, document, mistakes)
+            for key in services.names():
+                with mistakes.collect():
+                    check_image_names(services.only(key))
+            with mistakes.collect():
+                if build:
+                    builds = take_builds(
+                        name, services, Path(sources[0].folder), variables, secrets
+                    )
+                if build and not builds:
+                    warnings.append("--build has no effect, because no service has a build section")
+            _skip_unbuilt(services, mistakes, build=build)
+            stack = replace(stack_of(name, document, mistakes), dependencies=dependencies)
+            for spec in stack.services:
+                with mistakes.collect():
+                    check_service(services.section(spec["Name"].removeprefix(f"{name}_")), spec)
+        mistakes.raise_all()
+        return Project(stack, builds)
     finally:
         warnings += document.warnings if document else []
         folders = [Path(sources[0].folder), Path.cwd()]
         for warning in (*warnings, *_ignored_dotenv(folders, files, variables.missing)):
             warn(warning.replace(IGNORED_KEYS["build"], "add --build to build the image"))
+
+
+def _skip_unbuilt(services: Section, mistakes: Mistakes, *, build: bool) -> None:
+    """Keep a build that is invalid or not requested from causing further messages."""
+    for name, service in services.sections():
+        if not build:
+            with mistakes.collect():
+                require_images(services.only(name))
+        if "build" in service and (build or "image" not in service):
+            services.raw(name).update(build=None, image="unbuilt")
+
+
+def _without_build_secrets(document: Document) -> Document:
+    """Keep the secrets that only builds use out of the swarm."""
+    services = [service for _, service in document.parts["services"].sections()]
+    unused = {entry.text("source") for service in services for entry in build_secrets(service)}
+    unused -= {entry.text("source") for service in services for entry in service.entries("secrets")}
+    secrets = document.parts["secrets"]
+    kept = secrets.only(*(name for name in secrets.names() if name not in unused))
+    return replace(document, parts={**document.parts, "secrets": kept})
 
 
 class _TrackedVariables(Mapping[str, str]):

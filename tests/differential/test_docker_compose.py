@@ -1,0 +1,39 @@
+"""A project means the same to provision as the output of `docker compose config` for it.
+
+PROVISION_TEST_COMPOSE names another program than that of Debian 13, such as Compose 5.
+"""
+
+import os
+import subprocess
+
+import pytest
+
+from tests.integration.online.downloads import download
+from tests.unit.compose.todays_project import FILES, read
+
+pytestmark = [pytest.mark.differential, pytest.mark.long]
+
+
+@pytest.fixture(scope="module")
+def compose(tmp_path_factory):
+    if program := os.environ.get("PROVISION_TEST_COMPOSE"):
+        return program
+    folder = tmp_path_factory.mktemp("compose")
+    (package,) = download("trixie", ["docker-compose"], folder / "downloads")
+    subprocess.run(["dpkg-deb", "-x", package, folder], check=True)
+    return next(folder.rglob("cli-plugins/docker-compose"))
+
+
+@pytest.mark.parametrize("profile", ["tools", "other"])
+@pytest.mark.parametrize(
+    "line", ["A=a b # c", "A='$TAG #'", 'A="${TAG}\\n\\""', "A=a#b", "A= a ", "A=${NO:-x}"]
+)
+def test_both_read_the_same_services(compose, tmp_path, monkeypatch, profile, line):
+    monkeypatch.chdir(tmp_path)
+    ours = read(FILES | {"local.env": line}, profiles=[profile]).stack
+    command = [compose, "-p", "st", "--profile", profile, "config"]
+    text = subprocess.check_output(command, env={"HOME": str(tmp_path)}, text=True)
+    (tmp_path / "compose.override.yaml").unlink()
+    theirs = read({"compose.yaml": text}, profiles=[profile]).stack
+    assert {s["Name"]: s for s in ours.services} == {s["Name"]: s for s in theirs.services}
+    assert ours.dependencies == theirs.dependencies
