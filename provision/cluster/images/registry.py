@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,9 @@ import yaml
 from provision import hostport
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
+from provision.agent.docker.service import with_digest
+from provision.agent.engine_api import Engine
+from provision.agent.task import ModuleFailed
 from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
@@ -187,9 +191,16 @@ def publish(
         repository, tag = split_name(target)
         with engine_errors(registry.node):
             images.tag(engine, name, repository, tag)
-            is_new = images.push(engine, target)
+            before = _digest(engine, target)
+            is_new = images.push(engine, target) or not before or before != _digest(engine, target)
         progress(registry.node, f"{target}: {'pushed' if is_new else 'already in the registry'}")
     return results
+
+
+def _digest(engine: Engine, image: str) -> str | None:
+    with suppress(ModuleFailed):
+        return with_digest(engine, image, {})
+    return None
 
 
 def _load_default_image(cluster: Cluster, node: str, progress: LineProgress) -> None:
