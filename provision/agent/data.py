@@ -124,6 +124,10 @@ def _walk(top: str) -> Iterator[Tuple[str, os.stat_result]]:
                 pending += [f"{path}/{name}" for name in sorted(os.listdir(path), reverse=True)]
 
 
+def existing(paths: Sequence[str]) -> List[str]:
+    return [path for path in paths if os.path.exists(path)]
+
+
 def examine(sources: Sequence[str], measure: bool) -> Dict[str, Any]:
     """Return the fields of ``access.homes.Copy`` for each source that exists."""
     copies: Dict[str, Any] = {}

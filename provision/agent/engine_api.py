@@ -119,9 +119,9 @@ class Engine:
         """Return the answer as bytes, for answers that are not JSON, such as a container's logs."""
         return self.fetch("GET", path, query)[1]
 
-    def waiting(self) -> Engine:
-        """Return a client without a timeout, for calls that block until an operation ends."""
-        return Engine(self.host, None, self._negotiate_version(), self._tls, self._connector)
+    def waiting(self, seconds: Optional[float] = None) -> Engine:
+        """Return a client with another timeout or none, for calls that block."""
+        return Engine(self.host, seconds, self._negotiate_version(), self._tls, self._connector)
 
     def open(
         self,

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
-from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Set
+from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Set, Tuple
 
+from provision.agent.docker.task_ends import Ends, can_end, last_lines
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
@@ -12,6 +13,8 @@ STABLE_SECONDS = 5.0
 """Seconds that all tasks must run, as with `docker service create`."""
 _PAUSED_STATES = ("paused", "rollback_paused")
 _POLL_INTERVAL = 0.3
+_REACTION_SECONDS = 1.5  # for Swarm to replace a task or to begin a rollback
+_PLACEMENT_SECONDS = 10.0
 _MAX_SHOWN_ERRORS = 3  # how many different errors of a service's tasks are shown
 MAX_REFUSED_TASKS = 3
 """Waiting fails once this many tasks were refused for the same reason and no task is running.
@@ -28,6 +31,8 @@ class Watch:
         changed: names of services that were just changed. Their running tasks may be outdated,
             and a rolled back update is a failure.
         rolling_back: the change is a rollback, so its completion is a success.
+        must_finish: names of services that have converged only when their tasks have finished.
+        is_unproven: tasks must keep running for a while even without a change.
     """
 
     def __init__(
@@ -37,7 +42,14 @@ class Watch:
         query: Mapping[str, Any],
         changed: Collection[str],
         rolling_back: bool = False,
+        must_finish: Collection[str] = (),
+        is_unproven: bool = False,
     ) -> None:
+        self._must_finish = must_finish
+        self._is_unproven = is_unproven
+        self._ends: Dict[str, Ends] = {}
+        self._since: Dict[str, float] = {}
+        self._explained: Set[str] = set()
         self._engine = engine
         self._title = title
         self._query = query
@@ -61,6 +73,8 @@ class Watch:
         shown_text = ""
         while True:
             services = self._fetch_services()
+            self._ends = {s["ID"]: Ends(self._engine, s) for s in services if can_end(s["Spec"])}
+            services = [service for service in services if not self._is_done(service)]
             self._check_updates(services)
             waiting = [service for service in services if not self._has_converged(service)]
             failures = self._new_failures(services) if waiting else []
@@ -70,19 +84,24 @@ class Watch:
             )
             if text != shown_text:
                 shown_text = text
-                emit((text or "all tasks are running") + "\n")
+                emit(
+                    (text or ("all tasks are running" if services else "all tasks have finished"))
+                    + "\n"
+                )
             now = time.monotonic()
-            if now - (deadline - seconds) > STABLE_SECONDS:  # An update takes a moment to begin.
-                self._check_ended(waiting)
+            self._check_ended(waiting)
+            self._check_placement(waiting)
+            self._explain_crashes(waiting, failures, emit)
+            is_proven = not (services and (self._changed or self._is_unproven))
             stable_since = None if waiting else stable_since or now
-            if stable_since is not None and (
-                not self._changed or now - stable_since >= STABLE_SECONDS
-            ):
+            if stable_since is not None and (is_proven or now - stable_since >= STABLE_SECONDS):
                 return
             if now >= deadline:
                 raise ModuleFailed(
                     f"{self._title} did not converge within {seconds:g} s: "
-                    f"{text or 'not yet stable'}" + _reasons(self._engine, services)
+                    f"{text or 'not yet stable'}"
+                    + _reasons(self._engine, services)
+                    + "".join(last_lines(self._engine, service) for service in waiting or services)
                 )
             time.sleep(_POLL_INTERVAL)
 
@@ -115,17 +134,60 @@ class Watch:
                     f"no task of service {name} can start: {errors[0]}", service=name
                 )
 
+    def _is_done(self, service: Mapping[str, Any]) -> bool:
+        """Return whether all tasks have finished. Swarm pauses an update for that, too."""
+        is_undone = service["Spec"]["Name"] in self._changed and "rollback" in _update_state(
+            service
+        )
+        ends = self._ends.get(service["ID"])
+        return ends is not None and ends.is_done and not is_undone
+
+    def _has_lasted(self, key: str, seconds: float) -> bool:
+        return time.monotonic() - self._since.setdefault(key, time.monotonic()) >= seconds
+
     def _check_ended(self, waiting: List[Dict[str, Any]]) -> None:
         for service in waiting:
-            if _update_state(service) in ("", "completed") and has_ended_tasks(
-                self._engine, service
-            ):
-                name = service["Spec"]["Name"]
-                raise ModuleFailed(
-                    f"a task of service {name} has ended, and its restart policy leaves it so; "
-                    f"`docker service update --force {name}` on a manager starts it again",
-                    service=name,
-                )
+            ends, name = self._ends.get(service["ID"]), service["Spec"]["Name"]
+            dead = ends.dead if ends and _update_state(service) != "rollback_started" else []
+            for task in dead:
+                if self._has_lasted(task["ID"], _REACTION_SECONDS):
+                    raise ModuleFailed(
+                        f"a task of service {name} has ended, and its restart policy leaves it so: "
+                        f"{_error(task)}" + last_lines(self._engine, service),
+                        service=name,
+                    )
+
+    def _check_placement(self, waiting: List[Dict[str, Any]]) -> None:
+        """Fail for a task that fits on no node, unless other tasks are about to make room."""
+        if not (waiting and self._has_lasted("placement", _PLACEMENT_SECONDS)):
+            return
+        del self._since["placement"]
+        tasks = self._engine.get("/tasks")
+        if any(t["DesiredState"] != "running" and t["Status"]["State"] == "running" for t in tasks):
+            return
+        names = {service["ID"]: service["Spec"]["Name"] for service in waiting}
+        for task in tasks:
+            is_wanted = task["ServiceID"] in names and task["DesiredState"] in (
+                "running",
+                "complete",
+            )
+            is_stuck = "no suitable node" in _error(task) and "not available" not in _error(task)
+            if is_wanted and is_stuck and self._has_lasted(task["ID"], _REACTION_SECONDS):
+                name = names[task["ServiceID"]]
+                raise ModuleFailed(f"a task of service {name} has {_error(task)}", service=name)
+
+    def _explain_crashes(
+        self,
+        waiting: List[Dict[str, Any]],
+        failures: List[Dict[str, Any]],
+        emit: Callable[[str], None],
+    ) -> None:
+        for service in waiting:
+            crashes = [task for task in failures if task["ServiceID"] == service["ID"]]
+            if len(crashes) > 1 and service["ID"] not in self._explained:
+                self._explained.add(service["ID"])
+                for line in last_lines(self._engine, service).splitlines()[1:]:
+                    emit(line + "\n")
 
     def _fetch_services(self) -> List[Dict[str, Any]]:
         if self._engine.version < (1, 41):
@@ -156,6 +218,13 @@ class Watch:
 
     def _has_converged(self, service: Mapping[str, Any]) -> bool:
         status, state = service["ServiceStatus"], _update_state(service)
+        ends = self._ends.get(service["ID"])
+        if (
+            ends
+            and ends.count
+            and (_is_job(service) or service["Spec"]["Name"] in self._must_finish)
+        ):
+            return False
         rollback_is_ok = self._rolling_back or service["Spec"]["Name"] not in self._changed
         if state not in ("", "completed") and not (
             rollback_is_ok and state == "rollback_completed"
@@ -169,7 +238,7 @@ class Watch:
                 if total is not None
                 else completed and not _missing_tasks(status)
             )
-        return not _missing_tasks(status)
+        return _missing_tasks(status) in (0, len(ends.finished) if ends else 0)
 
     def _check_updates(self, services: List[Dict[str, Any]]) -> None:
         for service in services:
@@ -177,14 +246,32 @@ class Watch:
             was_rolled_back = (
                 state == "rollback_completed" and name in self._changed and not self._rolling_back
             )
-            if state in _PAUSED_STATES or was_rolled_back:
+            is_stopped = state in _PAUSED_STATES or was_rolled_back
+            # The pause may come just before the task is known to have finished.
+            if is_stopped and (
+                service["ID"] not in self._ends or self._has_lasted(name, _REACTION_SECONDS)
+            ):
                 message = (service.get("UpdateStatus") or {}).get("Message", "")
                 raise ModuleFailed(
                     f"service {name}: its update is {state}: {message}"
-                    + _reasons(self._engine, [service]),
+                    + _reasons(self._engine, [service])
+                    + last_lines(self._engine, service),
                     service=name,
                     update_state=state,
                 )
+
+
+def unfinished_work(engine: Engine, service: Mapping[str, Any]) -> Tuple[str, bool]:
+    """Return why a service needs another update or "", and whether that must replace its tasks."""
+    is_paused = _update_state(service) in _PAUSED_STATES
+    if not (is_paused or can_end(service["Spec"])):
+        return "", False
+    ends = Ends(engine, service)
+    if ends.dead:
+        return "failed", True
+    if is_paused and not ends.is_done:
+        return "paused", len(ends.running) < ends.count
+    return "", False
 
 
 def has_ended_tasks(engine: Engine, service: Mapping[str, Any]) -> bool:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import copy
 import time
-from typing import Any, Container, Dict, List, Mapping
+from typing import Any, Dict, List, Mapping, Optional, Tuple
 
 from provision.agent import kernel
 from provision.agent.docker.connection import timeout_of
-from provision.agent.docker.convergence import Watch
+from provision.agent.docker.convergence import Watch, unfinished_work
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import with_digest
@@ -28,15 +28,45 @@ from provision.agent.task import ModuleFailed, ModuleTask
 _REMOVAL_ORDER = ("services", "secrets", "configs", "networks")
 
 
+def stages(
+    names: List[str], dependencies: Mapping[str, Mapping[str, str]]
+) -> List[Tuple[List[str], List[str]]]:
+    """Return the steps of a deployment: the services to wait for, and those to deploy then."""
+    needs = {
+        name: [(n, c != "started") for n, c in dependencies.get(name, {}).items() if n in names]
+        for name in names
+    }
+    levels = dict.fromkeys(names, 0)
+    for name in names * len(names):
+        levels[name] = max((levels[other] + waits for other, waits in needs[name]), default=0)
+    groups = [
+        [name for name in names if levels[name] == level] for level in sorted(set(levels.values()))
+    ]
+    return [
+        (sorted({other for name in group for other, waits in needs[name] if waits}), group)
+        for group in groups
+    ]
+
+
 class StackChange:
     """One run of docker_stack.
 
     Parameters:
         task: a task with docker_stack's arguments for the agent.
         engine: the Engine of a manager.
+        dependencies: see ``Stack.dependencies`` in provision.compose.
+        is_unproven: see ``Watch``.
     """
 
-    def __init__(self, task: ModuleTask, engine: Engine) -> None:
+    def __init__(
+        self,
+        task: ModuleTask,
+        engine: Engine,
+        dependencies: Optional[Mapping[str, Mapping[str, str]]] = None,
+        is_unproven: bool = False,
+    ) -> None:
+        self._dependencies = dependencies or {}
+        self._is_unproven = is_unproven
         self._task = task
         self._args = task.args
         self._engine = engine
@@ -66,8 +96,11 @@ class StackChange:
         specs = [self._prepare(spec, existing.get(spec["Name"])) for spec in self._args["services"]]
         parts.make()
         requested = {spec["Name"]: parts.resolve(spec) for spec in specs}
-        for name, spec in requested.items():
-            self._deploy_service(spec, existing.get(name))
+        for awaited, names in stages(list(requested), self._dependencies):
+            if awaited and not self._task.check:
+                self._wait({name: requested[name] for name in awaited})
+            for name in names:
+                self._deploy_service(requested[name], existing.get(name))
         if self._args["prune"]:
             for name in sorted(set(existing) - set(requested)):
                 if not self._task.check:
@@ -100,7 +133,7 @@ class StackChange:
             raise ModuleFailed(
                 f"cannot change the mode of service {name} from {', '.join(current['Mode'])} to "
                 f"{', '.join(spec['Mode'])}, because a swarm does not allow that; restore "
-                "deploy.mode, or give the service another name"
+                "deploy.mode, give the service another name, or remove the service first"
             )
         spec = copy.deepcopy(spec)
         for warning in keep_earlier_sources(current, spec):
@@ -119,8 +152,19 @@ class StackChange:
             self._record_change(f"Created service {name}", name, {"exists": (False, True)})
             return
         changed = differences(current_spec, requested)
-        if not changed:
+        action = "Updated" if changed else "Retried"
+        problem, replaces_tasks = unfinished_work(self._engine, existing)
+        if not changed and not problem:
             return
+        changed = changed or {"state": (problem, "started")}
+
+        def new_spec(current: Dict[str, Any]) -> Dict[str, Any]:
+            spec = spec_for_update(current["Spec"], requested)
+            # A new container already is a new task, and the old version's tasks may still run.
+            if replaces_tasks and not any(".ContainerSpec." in path for path in changed):
+                spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+            return spec
+
         self._add_kernel_hints(name, requested)
         path = f"/services/{segment(existing['ID'])}"
         if not self._task.check:
@@ -128,11 +172,11 @@ class StackChange:
             update_object(
                 self._engine,
                 path,
-                lambda current: spec_for_update(current["Spec"], requested),
+                new_spec,
                 query,
                 self._login_header(requested),
             )
-        self._record_change(f"Updated service {name}", name, changed)
+        self._record_change(f"{action} service {name}", name, changed)
 
     def _create(self, spec: Dict[str, Any]) -> None:
         try:
@@ -158,15 +202,39 @@ class StackChange:
         container_spec = dict(task["ContainerSpec"], Image=pinned_image)
         return dict(requested, TaskTemplate=dict(task, ContainerSpec=container_spec))
 
-    def _wait(self, names: Container[str]) -> None:
+    def _wait(self, names: Mapping[str, Mapping[str, Any]]) -> None:
         services = stack_objects(self._engine, "services", self._stack)
         ids = [service["ID"] for service in services if service["Spec"]["Name"] in names]
-        watch = Watch(self._engine, f"stack {self._stack}", {"id": ids}, list(self._changes))
+        needs = [item for own in self._dependencies.values() for item in own.items()]
+        watch = Watch(
+            self._engine,
+            f"stack {self._stack}",
+            {"id": ids},
+            [name for name in self._changes if name in names],
+            must_finish=[name for name, condition in needs if condition == "completed"],
+            is_unproven=self._is_unproven,
+        )
         try:
-            watch.wait(self._args["wait_timeout"], self._task.emit)
+            if ids:
+                watch.wait(self._args["wait_timeout"], self._task.emit)
+            self._require_kept(names)
         except ModuleFailed as failure:
             failure.result.update(self._result())
             raise
+
+    def _require_kept(self, requested: Mapping[str, Mapping[str, Any]]) -> None:
+        """Fail if what has converged is not what was deployed."""
+        services = stack_objects(self._engine, "services", self._stack)
+        current = {service["Spec"]["Name"]: service["Spec"] for service in services}
+        for name, spec in requested.items():
+            paths = differences(current.get(name, {}), spec)
+            if any(
+                path.endswith((".Image", ".Env", ".Args", ".Configs", ".Secrets")) for path in paths
+            ):
+                raise ModuleFailed(
+                    f"service {name} was changed or rolled back during this deployment",
+                    service=name,
+                )
 
     def _remove_all(self, first: bool) -> List[str]:
         remaining = []

@@ -13,6 +13,8 @@ from provision.agent.task import ModuleFailed
 
 VERSION_LABEL = "provision.stack.version"
 """A label of a stack's secrets and configs that identifies their content."""
+KEEPS_LABEL = "provision.release.keeps"
+"""The label of a release's record that lists the IDs of its secrets and configs."""
 PLACEHOLDER_ID = "(made in this run)"
 """The ID of new objects in check mode."""
 
@@ -130,6 +132,8 @@ class Parts:
         services = self._engine.get("/services")
         for kind in ("secrets", "configs"):
             used = set(self._ids[kind].values())
+            for record in stack_objects(self._engine, "configs", self._stack):
+                used.update((record["Spec"].get("Labels") or {}).get(KEEPS_LABEL, "").split())
             for service in services:
                 for spec in (service["Spec"], service.get("PreviousSpec") or {}):
                     used.update(references(spec, kind))
