@@ -12,6 +12,7 @@ import click
 
 from provision import hostport
 from provision.cli.context import common_options, settings
+from provision.cli.deployed import exclusively, exec_, prune_builds, releases, rollback
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
     change_services,
@@ -24,7 +25,6 @@ from provision.cluster.act.steps import Step
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
-    from provision.agent.engine_api import Engine
     from provision.cluster.cluster import Cluster
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -43,7 +43,7 @@ def waiting_options(function: F) -> F:
     return detach(timeout(function))
 
 
-@click.group("deploy", cls=CommandGroup)
+@click.group("deploy", cls=CommandGroup, commands=[releases, rollback, prune_builds, exec_])
 @common_options
 def command() -> None:
     """Deploy stacks from Compose files.
@@ -52,6 +52,8 @@ def command() -> None:
     Examples:
       provision deploy stack --build shop
       provision deploy stack -c compose.yml shop
+      provision deploy rollback shop
+      provision deploy exec shop_web
       provision docker stack ps shop
     """
 
@@ -63,7 +65,7 @@ def command() -> None:
     "files",
     multiple=True,
     metavar="FILE",
-    help="Compose file (version 3), or '-' for standard input. Later files override earlier ones. "
+    help="Compose file, or '-' for standard input. Later files override earlier ones. "
     "Repeatable. [default: compose.yaml or docker-compose.yml]",
 )
 @click.option(
@@ -72,6 +74,13 @@ def command() -> None:
     multiple=True,
     metavar="FILE",
     help="Read variables from a file. Repeatable. [default: .env, unless -c is given]",
+)
+@click.option(
+    "--profile",
+    "profiles",
+    multiple=True,
+    metavar="NAME",
+    help="Also deploy the services of a profile. Repeatable. [default: COMPOSE_PROFILES]",
 )
 @click.option(
     "--build", is_flag=True, help="Build the services' images, and send them to the nodes."
@@ -116,12 +125,14 @@ def stack(
     with_registry_auth: bool,
     detach: bool,
     timeout: float,
+    profiles: tuple[str, ...] = (),
 ) -> int:
     """Deploy a stack from Compose files, and wait until it runs.
 
     Without -c, this reads compose.yaml (or another usual name), its override file, and .env from
     the current folder. ${VARIABLES} in the files are replaced from the environment, then from .env
-    or --env-file. Only differences are applied, so a second run changes nothing.
+    or --env-file. Only differences are applied, so a second run changes nothing. After a failure,
+    it continues paused updates and repeats failed jobs. Conditions in depends_on set the order.
 
     An image that was rebuilt, by --build or before `provision image push`, is deployed under a tag
     of its own, so a rollback returns to the build that ran before.
@@ -145,7 +156,9 @@ def stack(
     inputs = project.find_files(name, files, env_files)
     if not files:
         progress("", f"using {', '.join([*inputs.compose, *inputs.variables])}")
-    definition = project.read_project(name, inputs, os.environ, _warn, build=build)
+    definition = project.read_project(
+        name, inputs, os.environ, _warn, build=build, profiles=profiles
+    )
     options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
 
@@ -159,7 +172,11 @@ def stack(
         prepared = versions.Versions(cluster, options, show, _warn).prepare(definition.stack, built)
         return stacks.deploy(cluster, prepared, options, show)
 
-    result = change_services(ctx, single_step(f"deploy stack {name}", run), rehearses=check)
+    result = change_services(
+        ctx,
+        single_step(f"deploy stack {name}", exclusively(name, run, check=check)),
+        rehearses=check,
+    )
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -189,14 +206,17 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     traefik  Traefik on port 80 of every node, with routes from Consul's catalog
 
     No registry is needed. The stacks are in playbooks/stacks/. Their variables, such as WEB_PAGE,
-    come from the environment.
+    come from the environment. With the PEM files TRAEFIK_CERTIFICATE and TRAEFIK_KEY, Traefik also
+    serves HTTPS on port 443.
     """
     from provision.cluster.workloads import examples, stacks
 
     selected = examples.EXAMPLES[example]
 
     def run(cluster: Cluster) -> Cluster:
-        definition = stacks.read_stack(example, [str(selected.path)], examples.variables(cluster))
+        definition = stacks.read_stack(
+            example, examples.compose_files(selected), examples.variables(cluster)
+        )
         options = stacks.DeployOptions(detach=detach, timeout=timeout)
         stacks.deploy(cluster, definition, options, partial(progress, ""))
         return cluster
@@ -208,7 +228,7 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
                 "load its image on the nodes",
                 partial(examples.load_image, cluster, selected, progress),
             ),
-            Step(f"deploy stack {example}", partial(run, cluster)),
+            Step(f"deploy stack {example}", partial(exclusively(example, run), cluster)),
         ]
 
     cluster = change_services(ctx, plan)
@@ -253,7 +273,7 @@ def _show_example_commands(cluster: Cluster, name: str) -> None:
 def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -> None:
     """Remove stacks, and wait until their last task has stopped.
 
-    Their services, networks, secrets, and configs are removed. Volumes are kept.
+    Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
     from provision.cluster.connections.engines import manager_of
     from provision.cluster.workloads.stacks import remove
@@ -261,17 +281,21 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
 
-    def run(engine: Engine, name: str) -> None:
-        actions = remove(engine, name, check=check)
+    def run(name: str, cluster: Cluster) -> None:
+        actions = remove(manager_of(cluster)[1], name, check=check)
         for action in actions:
             click.echo(f"dry run: {action}" if check else action)
         if not actions:
             click.echo(f"stack {name} does not exist")
 
     def plan(cluster: Cluster) -> list[Step]:
-        engine, question = manager_of(cluster)[1], f"Remove {', '.join(stacks)}?"
+        question = f"Remove {', '.join(stacks)}?"
         return [
-            Step(f"remove stack {name}", partial(run, engine, name), question=question)
+            Step(
+                f"remove stack {name}",
+                partial(exclusively(name, partial(run, name), check=check), cluster),
+                question=question,
+            )
             for name in stacks
         ]
 

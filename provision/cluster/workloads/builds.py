@@ -10,6 +10,7 @@ import tempfile
 import uuid
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from urllib.parse import urlsplit
 
 from provision import processes
@@ -19,7 +20,9 @@ from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.images.source import ImageSource, local_engine
+from provision.cluster.workloads.docker_client import client_environment
 from provision.cluster.workloads.versions import add_name, version_name
 from provision.compose.build import Build
 from provision.errors import ProvisionError, TaskFailed
@@ -73,7 +76,9 @@ def build_images(
         temporary_name = f"provision-build:{uuid.uuid4().hex}"
         try:
             if local:
-                _run_client(local, build, temporary_name)
+                _run_client(local, build, temporary_name, os.environ)
+            elif build.needs_buildkit:
+                _run_buildkit(ClusterMachine(cluster, node), manager, build, temporary_name)
             else:
                 _run_on_manager(manager, node, build, temporary_name)
             sources[build.image] = _tag_version(engine, location, build, temporary_name)
@@ -115,19 +120,41 @@ def _tag_version(engine: Engine, location: str, build: Build, name: str) -> Imag
     return ImageSource({version: content}, int(image.get("Size") or 0), location, engine=engine)
 
 
-def _run_client(engine: Engine, build: Build, name: str) -> None:
+def _run_buildkit(manager: ClusterMachine, engine: Engine, build: Build, name: str) -> None:
+    """Build with the manager's BuildKit, which only Docker's own client can talk to."""
+    if shutil.which("docker") is None or engine.host.startswith("ssh://"):
+        raise TaskFailed(
+            f"cannot build {build.image} on {manager.name}: it needs BuildKit, and this machine "
+            "has no docker command that reaches the manager",
+            hint="install Docker with buildx on this machine, and deploy with --build",
+        )
+    plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
+    with _without_logins():
+        Path(os.environ["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
+        _run_client(engine, build, name, client_environment(manager, engine.host))
+
+
+def _run_client(engine: Engine, build: Build, name: str, variables: Mapping[str, str]) -> None:
     command = ["docker", "build", f"--tag={name}", f"--file={build.dockerfile}", "--force-rm"]
     settings = {"target": build.target, "network": build.network, "platform": build.platform}
     command += [f"--{option}={value}" for option, value in settings.items() if value]
     command += [f"--label={label}={value}" for label, value in build.labels.items()]
     command += [f"--cache-from={image}" for image in build.cache_from]
     command += ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
-    options, environment = client_arguments(build.args, os.environ, engine.host)
+    options, environment = client_arguments(build.args, variables, engine.host)
+    environment |= {"DOCKER_BUILDKIT": "1"} if build.needs_buildkit else {}
     sys.stdout.flush()
-    code = processes.run([*command, *options, str(build.context)], env=environment).returncode
+    with tempfile.TemporaryDirectory() as private_folder:
+        for number, (secret, content) in enumerate(build.secrets.items()):
+            (file := Path(private_folder, str(number))).write_bytes(content)
+            options.append(f"--secret=id={secret},src={file}")
+        code = processes.run([*command, *options, str(build.context)], env=environment).returncode
     if code:
         raise TaskFailed(
-            f"cannot build {build.image}: docker build exited with code {code}", hint=_HINT
+            f"cannot build {build.image}: docker build exited with code {code}",
+            hint=f"install buildx if Docker asks for it, or {_HINT}"
+            if build.needs_buildkit
+            else _HINT,
         )
 
 

@@ -10,12 +10,16 @@ import sys
 from collections.abc import Sequence
 
 from provision import processes
+from provision.access.swarm import node_name
+from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.connections.engines import manager_of
+from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.connections.reach import shell
 from provision.cluster.machine import shell_env
+from provision.errors import TaskFailed, UsageError
 
 
 def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
@@ -27,7 +31,61 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     Raises:
         MachineError: no manager answers.
     """
-    name, engine = manager_of(cluster)
+    return _run_on(cluster, *manager_of(cluster), arguments)
+
+
+def run_in_service(
+    cluster: Cluster,
+    service: str,
+    options: Sequence[str],
+    command: Sequence[str],
+    node: str | None = None,
+) -> int:
+    """Run `docker exec` with these options in a running task, and return its exit code.
+
+    Parameters:
+        service: the service's name. It needs its stack's name only if that is ambiguous.
+
+    Raises:
+        UsageError: there is no such service.
+        TaskFailed: it has no running task.
+    """
+    manager, node = manager_of(cluster)[1], node and cluster.node(node).name
+    with engine_errors():
+        specs = {row["Spec"]["Name"]: row for row in manager.get("/services")}
+        names = (
+            [service]
+            if service in specs
+            else [
+                name
+                for name, row in specs.items()
+                if name == f"{(row['Spec'].get('Labels') or {}).get(STACK_LABEL)}_{service}"
+            ]
+        )
+        if len(names) != 1:
+            raise UsageError(
+                f"{'several stacks have a' if names else 'there is no'} service '{service}'",
+                hint=f"use one of: {', '.join(sorted(names or specs))}"
+                if specs
+                else "deploy a stack",
+            )
+        query = {"filters": {"service": [specs[names[0]]["ID"]], "desired-state": ["running"]}}
+        tasks = manager.get("/tasks", query)
+        nodes = {row["ID"]: node_name(cluster.nodes, row) for row in manager.get("/nodes")}
+    for task in sorted(tasks, key=lambda t: (t["Status"]["State"] != "running", t.get("Slot", 0))):
+        name, status = nodes.get(task.get("NodeID"), ""), task["Status"]
+        container = (status.get("ContainerStatus") or {}).get("ContainerID", "")
+        is_up = status["State"] in ("running", "starting") and container.isalnum()
+        if is_up and name in cluster.endpoints and node in (None, name):
+            arguments = ["exec", *options, container, *command]
+            return _run_on(cluster, name, engine_of(cluster, name), arguments)
+    raise TaskFailed(
+        f"service {names[0]} has no running task on {node or 'any node'}",
+        hint=f"run `provision docker service ps {names[0]}` to see its tasks",
+    )
+
+
+def _run_on(cluster: Cluster, name: str, engine: Engine, arguments: Sequence[str]) -> int:
     manager = ClusterMachine(cluster, name)
     client = shutil.which("docker")
     if client and not engine.host.startswith("ssh://"):
@@ -47,14 +105,19 @@ def run_docker(cluster: Cluster, arguments: Sequence[str]) -> int:
     return process.wait()
 
 
-def _run_local_client(command: Sequence[str], manager: ClusterMachine, url: str) -> int:
+def client_environment(manager: ClusterMachine, url: str) -> dict[str, str]:
+    """Return the environment that points this machine's `docker` at a node."""
     environment = {
         **os.environ,
         **shell_env.variables(manager, url),
         **shell_env.without_proxy(url),
     }
     environment.pop("DOCKER_CONTEXT", None)
-    client = processes.start(command, env=environment, stdin=processes.INHERIT)
+    return environment
+
+
+def _run_local_client(command: Sequence[str], manager: ClusterMachine, url: str) -> int:
+    client = processes.start(command, env=client_environment(manager, url), stdin=processes.INHERIT)
     while True:
         try:
             return client.wait()

@@ -20,6 +20,7 @@ from provision.errors import UsageError
 from provision.resources import resource
 
 APPLETS = ("cat", "hostname", "httpd", "kill", "printf", "rm", "sh", "sleep", "wget")
+_TLS_FILES = ("TRAEFIK_CERTIFICATE", "TRAEFIK_KEY")
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,13 +122,20 @@ def load_image(cluster: Cluster, example: Example, progress: LineProgress) -> No
                 raise result.error
 
 
+def compose_files(example: Example, environment: Mapping[str, str] = os.environ) -> list[str]:
+    """Return an example's Compose files, with that for HTTPS if Traefik has a certificate."""
+    has_https = example is EXAMPLES["traefik"] and any(map(environment.get, _TLS_FILES))
+    return [str(example.path), *[str(example.path.with_name("traefik-https.yml"))] * has_https]
+
+
 def variables(cluster: Cluster, environment: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return the environment plus a variable with the password that the example ``web`` needs."""
     path = password_file(cluster)
     if not path.exists():
         cluster.store.write_file(path, secrets.token_urlsafe(12) + "\n")
     password = path.read_text(encoding="ascii").strip()
-    return {"WEB_ACCOUNTS": f"/private:admin:{password}\n", **environment}
+    files = {n: str(Path(environment[n]).absolute()) for n in _TLS_FILES if environment.get(n)}
+    return {"WEB_ACCOUNTS": f"/private:admin:{password}\n", **environment, **files}
 
 
 def password_file(cluster: Cluster) -> Path:

@@ -5,15 +5,16 @@ from __future__ import annotations
 import copy
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from provision import grouping
-from provision.access.homes import Homes
+from provision.access.homes import Homes, constraints, replicas
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView, Finding, NoAnswer
-from provision.agent.docker.convergence import has_ended_tasks
+from provision.agent.docker.convergence import STABLE_SECONDS, Watch, has_ended_tasks
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -23,15 +24,20 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.operation import convert_no_answer
+from provision.cluster.survey.answers import meets
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.survey.preflight import lacking_features
 from provision.cluster.swarm.aftercare import start_stopped
 from provision.cluster.workloads.housing import Housing, needs_home
+from provision.cluster.workloads.mounted_files import binds, with_mounted_files
+from provision.cluster.workloads.releases import History
 from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack
+from provision.compose.mistakes import Mistakes
 from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack
 from provision.errors import DataError, Location, TaskFailed
+from provision.terminal import clean
 from provision.text_files import decode, read_bytes
 from provision.transport.pool import SessionPool
 from provision.verify.checks.network import MTU_OPTION
@@ -87,6 +93,8 @@ def deploy(
 ) -> dict[str, Any]:
     """Deploy a stack, and return the result of the module docker_stack, including a diff.
 
+    A deployment that is seen to succeed becomes a release.
+
     Parameters:
         progress: called with a line for each warning and change, and for the tasks' progress.
 
@@ -97,7 +105,84 @@ def deploy(
     """
     engine = manager_of(cluster)[1]
     objects = _swarm_objects(engine)
-    check_stack(stack, objects)
+    mistakes = Mistakes()
+    with mistakes.collect():
+        check_stack(stack, objects)
+    with mistakes.collect(), SessionPool() as sessions, engine_errors():
+        nodes = engine.get("/nodes")
+        if stack.sections and any(map(binds, stack.services)):
+            view = ready_view(cluster, engine, sessions)
+            stack = with_mounted_files(
+                stack, view, len(nodes), objects.services, progress, is_strict=not options.detach
+            )
+    mistakes.raise_all()
+    stack = _with_possible_order(stack, nodes, progress)
+    if options.check:
+        return apply(cluster, stack, options, progress)
+    with engine_errors():
+        history = History(engine, stack.name)
+        if not (history.current or options.detach):
+            _record_working_stack(cluster, engine, history, stack.name)
+        history.select(history.current, is_running=False)
+        try:
+            result = apply(cluster, stack, options, progress, is_unproven=not history.is_settled)
+        except TaskFailed as error:
+            if (good := history.current) and good.differing(history.live()):
+                back = f"`provision deploy rollback {stack.name}` returns to release {good.number}"
+                error.hint = f"{error.hint}; {back}, which worked"
+            raise
+        if not options.detach:
+            history.record([spec["Name"] for spec in stack.services], stack.dependencies)
+        elif history.is_settled and not result["changed"]:
+            history.select(history.current, is_running=True)
+    return result
+
+
+def _record_working_stack(cluster: Cluster, engine: Engine, history: History, name: str) -> None:
+    """Give a stack that runs without a release its first one, so that there is a way back."""
+    filters = {"label": [_label(name)]}
+    if rows := engine.get("/services", {"filters": filters, "status": True}):
+        with suppress(ModuleFailed, TaskFailed), SessionPool() as sessions:
+            Watch(engine, name, filters, ()).wait(0, lambda text: None)
+            require_open_ports(ready_view(cluster, engine, sessions), rows, 0)
+            Watch(engine, name, filters, (), is_unproven=True).wait(
+                STABLE_SECONDS + 2, lambda text: None
+            )
+            history.record([row["Spec"]["Name"] for row in rows], {})
+
+
+def _with_possible_order(
+    stack: Stack, nodes: Sequence[Mapping[str, Any]], progress: Callable[[str], None]
+) -> Stack:
+    """Replace start-first where the new task would wait forever for the old one's port."""
+    services = copy.deepcopy(stack.services)
+    active = [row for row in nodes if row["Spec"]["Availability"] == "active"]
+    for spec in services:
+        ports, count = spec["EndpointSpec"].get("Ports", ()), replicas(spec)
+        is_exclusive = any(p["PublishMode"] == "host" and p.get("PublishedPort") for p in ports)
+        places = sum(all(meets(row, text) for text in constraints(spec)) for row in active)
+        for key in ("UpdateConfig", "RollbackConfig") if is_exclusive else ():
+            if spec.get(key, {}).get("Order") == "start-first" and (
+                count is None or count >= places
+            ):
+                spec[key]["Order"] = "stop-first"
+                progress(
+                    f"warning: service {spec['Name']} uses stop-first instead of start-first, "
+                    "because no node has its port free for another task"
+                )
+    return replace(stack, services=services)
+
+
+def apply(
+    cluster: Cluster,
+    stack: Stack,
+    options: DeployOptions,
+    progress: Callable[[str], None],
+    *,
+    is_unproven: bool = False,
+) -> dict[str, Any]:
+    """Do what ``deploy`` does, without its checks of the files, and without recording a release."""
+    engine = manager_of(cluster)[1]
     stack, waiting, is_housed = house(cluster, engine, stack, progress, check=options.check)
     for warning in (
         *_routing_mesh_warnings(cluster, engine, stack),
@@ -117,9 +202,11 @@ def deploy(
         }
     )
     is_revived = not options.check and _revive(cluster, engine, stack, progress)
-    task = ModuleTask(args, options.check, diff=True, emit=lambda text: progress(text.rstrip()))
+    task = ModuleTask(
+        args, options.check, diff=True, emit=lambda text: progress(clean(text.rstrip()))
+    )
     try:
-        result = StackChange(task, engine).present()
+        result = StackChange(task, engine, stack.dependencies, is_unproven).present()
     except ModuleFailed as failure:
         raise TaskFailed(failure.message, hint=_hint(engine, failure, stack.name)) from None
     result["changed"] |= is_housed or is_revived
@@ -132,7 +219,9 @@ def deploy(
         query = {"filters": {"label": [_label(stack.name)]}, "status": True}
         with SessionPool() as sessions, engine_errors():
             view = ready_view(cluster, engine, sessions)
-            require_open_ports(view, engine.get("/services", query))
+            names = [spec["Name"] for spec in stack.services]
+            rows = engine.get("/services", query)
+            require_open_ports(view, [row for row in rows if row["Spec"]["Name"] in names])
     return result
 
 
@@ -313,15 +402,17 @@ def _hint(engine: Engine, failure: ModuleFailed, stack: str) -> str:
         return f"run `provision docker stack ps {stack}` to see the tasks"
     if "No such image" in failure.message or "failed to resolve reference" in failure.message:
         hint = "run `provision image push IMAGE` to load an image on the nodes without a registry"
+    elif "no suitable node" in failure.message:
+        hint = "lower its replicas or reservations, or correct its constraints"
+    elif "last log lines" not in failure.message:
+        hint = f"correct the cause, and deploy again; see `provision docker service ps {service}`"
     else:
         hint = f"run `provision docker service logs {service}` to see the output of the tasks"
-    if state is None:
-        return hint
     if state == "rollback_completed":
         spec = engine.get(f"/services/{service}")["Spec"]
         image = spec["TaskTemplate"]["ContainerSpec"]["Image"]
         return f"{hint}; {service} was rolled back to its previous version ({image})"
-    return f"{hint}, or `provision docker service rollback {service}` to restore its last version"
+    return hint
 
 
 def _source(file: str) -> Source:

@@ -18,6 +18,7 @@ from provision.agent.docker.convergence import Watch
 from provision.agent.docker.images import content_of, find_image, find_same, tag
 from provision.agent.docker.registries import DOCKER_HUB, full_name, is_id, registry_of, split_name
 from provision.agent.docker.stack_parts import stack_objects
+from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
@@ -25,6 +26,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.source import ImageSource
+from provision.cluster.workloads.releases import History
 from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes, house
 from provision.compose.image_names import MAX_TAG_LENGTH
 from provision.compose.stack import Stack
@@ -116,6 +118,7 @@ class Versions:
                     (container["Image"],) = source.images
                     if service and full_name(current) == image:
                         unversioned.append((service, image))
+        _share_builds(stack, sources)
         if not sources or self._options.check:
             return stack
         # The dry run finds missing external objects and forbidden changes while nothing is changed.
@@ -263,6 +266,7 @@ class Versions:
                 self._send(source)
             if not all(find_image(engine, version) for engine in self._engines.values()):
                 raise ModuleFailed("no manager has that image")
+            History(self._manager, service["Spec"]["Labels"][STACK_LABEL]).pin(image, version)
             self._progress(f"Restarting service {name} as {version}, to allow a rollback to it")
             update_object(
                 self._manager,
@@ -277,6 +281,13 @@ class Versions:
                 f"a rollback of service {name} may not return to the build that it ran: "
                 f"{failure.message}"
             )
+
+
+def _share_builds(stack: Stack, sources: Mapping[str, ImageSource]) -> None:
+    """Give a new build to all its services. A finished migration has no task that shows its own."""
+    for container in map(_container, stack.services):
+        if source := sources.get(full_name(container["Image"])):
+            (container["Image"],) = source.images
 
 
 def _is_pulled(source: ImageSource, image: str) -> bool:

@@ -264,6 +264,10 @@ def test_images_and_stacks_are_deployed(lab):
     service["deploy"] = {"endpoint_mode": "dnsrr"}
     (lab.folder / "compose.yaml").write_text(json.dumps({"services": {"idle": service}}))
     assert "has its home" in lab("deploy stack shop")
+    assert "current" in lab("deploy releases shop")
+    assert "running release 1" in lab("deploy rollback shop --to 1")
+    assert "removed 0 images" in lab("deploy prune shop")
+    assert "inside" in lab("deploy exec idle /bin/busybox echo inside")
     lab("deploy example web")
     assert lab("docker service ls --format {{.Replicas}}").split() == ["1/1", "1/1"]
     assert_outputs_kept(printed(lab.run, lab.cluster, OF_WEB_EXAMPLE), lab.cluster)

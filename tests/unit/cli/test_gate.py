@@ -20,11 +20,11 @@ READING = """plan, status, verify, ls, env, inventory, explain, node ls, swarm t
 consul ui, consul backup, cluster export, cluster grants, cluster backups, monitoring status,
 monitoring ui, deploy ls, deploy ps, deploy services, service ls, service ps, service inspect,
 service logs, machine ls, machine env, machine config, machine active, machine ip, machine url,
-machine status, machine inspect, machine version"""
+machine status, machine inspect, machine version, deploy releases"""
 WITHOUT_CLUSTER = """init, use, doc, doctor, completion, consul certificates, image node,
 image bake, image box, image prepare, image ls, image rm, image prune, image pack"""
 RUNNING_THE_USERS_OWN = """ssh, scp, docker, consul run, play, run, test, machine ssh, machine scp,
-machine mount"""
+machine mount, deploy exec"""
 EXEMPT = {
     name.strip() for name in f"{READING},{WITHOUT_CLUSTER},{RUNNING_THE_USERS_OWN}".split(",")
 }
@@ -39,7 +39,8 @@ ARGUMENTS = {
     "swarm restore": "export",
 }
 DESTROYING = """down, node remove, node replace, machine rm, deploy rm, service rm, recover swarm,
-recover consul, recover manager, swarm restore, consul restore, cluster restore, cluster home"""
+recover consul, recover manager, swarm restore, consul restore, cluster restore, cluster home,
+deploy prune"""
 
 
 def walk(group, path=()):

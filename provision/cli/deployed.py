@@ -1,0 +1,169 @@
+"""provision deploy releases, rollback, prune and exec: work with a stack that is deployed."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+import click
+
+from provision.cli.context import common_options, settings
+from provision.cli.operation import change_services, gated, open_cluster, single_step
+from provision.cli.output import progress, table
+from provision.terminal import clean, quantity
+
+if TYPE_CHECKING:
+    from provision.cluster.cluster import Cluster
+
+T = TypeVar("T")
+
+_SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
+
+
+def exclusively(
+    stack: str, run: Callable[[Cluster], T], *, check: bool = False
+) -> Callable[[Cluster], T]:
+    """Return a function that holds the stack's lock while it runs. A dry run needs none."""
+    from provision.cluster.connections.engines import manager_of
+    from provision.cluster.workloads.stack_lock import locked
+
+    def run_locked(cluster: Cluster) -> T:
+        with locked(manager_of(cluster)[1], stack, partial(progress, "")):
+            return run(cluster)
+
+    return run if check else run_locked
+
+
+def _stack_name(ctx: click.Context, parameter: click.Parameter, name: str) -> str:
+    if not name:
+        raise click.BadParameter("it is empty")
+    return name
+
+
+_stack_argument = click.argument("name", metavar="STACK", callback=_stack_name)
+_check_option = click.option(
+    "-C", "--check", is_flag=True, help="Show what would change, without changing it."
+)
+
+
+def _printer(check: bool) -> Callable[[str], None]:
+    return lambda line: progress("", clean("dry run: " * check + line))
+
+
+@click.command("releases")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON.")
+@common_options
+@_stack_argument
+@click.pass_context
+def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
+    """List the last five versions of a stack that have worked."""
+    from provision.cluster.connections.engines import engine_errors, manager_of
+    from provision.cluster.workloads.releases import History
+
+    with engine_errors():
+        history = History(manager_of(open_cluster(ctx))[1], name)
+    state = "current" if history.is_settled else "last good"
+    known = sorted(history.releases.values(), key=lambda release: release.number)
+    rows = [(r.number, r.time, state if r is history.current else "", r.images) for r in known]
+    keys = ("release", "deployed", "state", "images")
+    if as_json:
+        click.echo(json.dumps([dict(zip(keys, row, strict=True)) for row in rows], indent=2))
+    elif rows:
+        table([key.upper() for key in keys], [(str(n), t, s, ", ".join(i)) for n, t, s, i in rows])
+    else:
+        click.echo(f"stack {name} has no release yet")
+
+
+@click.command("rollback")
+@click.option("--to", "number", type=click.IntRange(1), metavar="N", help="Number of the release.")
+@click.option("--run-jobs", is_flag=True, help="Run the release's migrations and other jobs again.")
+@click.option(
+    "--timeout",
+    type=click.FloatRange(min=1),
+    default=300.0,
+    metavar="SECONDS",
+    help="Time limit for the tasks to start. [default: 300]",
+)
+@_check_option
+@common_options
+@_stack_argument
+@click.pass_context
+@gated
+def rollback(
+    ctx: click.Context,
+    /,
+    name: str,
+    number: int | None,
+    run_jobs: bool,
+    timeout: float,
+    check: bool,
+) -> None:
+    """Return a whole stack to a release that has worked.
+
+    After a failed deployment, this is the last good release. Otherwise it is the one before. The
+    services get its images, settings, configs and secrets, and later services are removed. The data
+    in volumes stays as it is.
+    """
+    from provision.cluster.workloads.rollback import roll_back
+    from provision.cluster.workloads.stacks import DeployOptions
+
+    def run(cluster: Cluster) -> int:
+        options = DeployOptions(check=check, timeout=timeout)
+        return roll_back(cluster, name, number, options, _printer(check), runs_jobs=run_jobs).number
+
+    plan = single_step(f"roll back stack {name}", exclusively(name, run, check=check))
+    running = change_services(ctx, plan, rehearses=check)
+    if not check:
+        click.echo(f"stack {name} on cluster {settings(ctx).cluster}: running release {running}")
+
+
+@click.command("prune")
+@click.option(
+    "--keep", type=click.IntRange(1), metavar="N", help="Forget all but N releases first."
+)
+@_check_option
+@common_options
+@_stack_argument
+@click.pass_context
+@gated
+def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool) -> None:
+    """Remove a stack's builds that no release needs from all nodes.
+
+    Only the tags that deployments have given to builds are removed, with the stack's ended
+    containers that still use them.
+    """
+    from provision.cluster.workloads.releases import KEPT
+    from provision.cluster.workloads.rollback import prune
+
+    def run(cluster: Cluster) -> int:
+        return prune(cluster, name, keep or KEPT, _printer(check), check=check)
+
+    plan = single_step(f"prune stack {name}", exclusively(name, run, check=check))
+    count = change_services(ctx, plan, destroys=not check, rehearses=check)
+    _printer(check)(f"removed {quantity(count, 'image')}")
+
+
+@click.command("exec", context_settings={"allow_interspersed_args": False})
+@click.option("--node", metavar="NODE", help="Use the task on this node. [default: the first task]")
+@click.option("-u", "--user", metavar="USER", help="Run the command as this user.")
+@common_options
+@click.argument("service")
+@click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[COMMAND]...")
+@click.pass_context
+def exec_(
+    ctx: click.Context, /, service: str, words: tuple[str, ...], node: str | None, user: str | None
+) -> int:
+    """Open a shell or run a command in a service, wherever it runs.
+
+    SERVICE is a name such as shop_db, or db if only one stack has it. Input, output and the exit
+    code are those of COMMAND.
+    """
+    from provision.cluster.workloads.docker_client import run_in_service
+
+    options = ["-it" if sys.stdin.isatty() and sys.stdout.isatty() else "-i"]
+    options += [f"--user={user}"] if user else []
+    command = words[1:] if words[:1] == ("--",) else words
+    return run_in_service(open_cluster(ctx), service, options, command or _SHELL, node)

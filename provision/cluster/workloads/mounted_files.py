@@ -1,0 +1,190 @@
+"""Send along the files of a project that its services mount, and that no node has.
+
+They become configs and secrets, so they reach every node, and belong to releases and backups.
+"""
+
+from __future__ import annotations
+
+import base64
+import copy
+import hashlib
+import os
+import posixpath
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import islice
+from pathlib import Path
+from typing import Any, NoReturn
+
+from provision.access import homes
+from provision.access.view import ClusterView, Node
+from provision.agent.docker.stack_parts import VERSION_LABEL
+from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.compose.long_form import PROJECT_KEY
+from provision.compose.mistakes import Mistakes
+from provision.compose.stack import Stack
+from provision.errors import DataError, ProvisionError
+
+MAX_FILES, MAX_FILE_KIB, MAX_KIB = 100, 500, 2048
+"""The limits of one mount. Every manager keeps all configs in memory."""
+
+_SKIPPED = (".git", ".gitkeep", ".gitignore", ".keep", ".DS_Store", "__pycache__")
+_HINT = "use a named volume for data, put other files into the image, or create the path on a node"
+
+Spec = dict[str, Any]
+
+
+def binds(spec: Mapping[str, Any]) -> list[Spec]:
+    mounts = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ()
+    return [mount for mount in mounts if mount["Type"] == "bind" and "{{" not in mount["Source"]]
+
+
+def with_mounted_files(
+    stack: Stack,
+    view: ClusterView,
+    node_count: int,
+    deployed: Sequence[Mapping[str, Any]],
+    progress: Callable[[str], None],
+    *,
+    is_strict: bool,
+) -> Stack:
+    """Return the stack with configs and secrets in place of the mounts that no node has.
+
+    Parameters:
+        node_count: the size of the swarm. A node that does not answer may have the path.
+        deployed: the swarm's services.
+        is_strict: a path that cannot be sent is an error, and not a warning.
+
+    Raises:
+        DataError: paths are missing.
+    """
+    stack = replace(
+        stack,
+        services=copy.deepcopy(stack.services),
+        secrets=[*stack.secrets],
+        configs=[*stack.configs],
+    )
+    copies = _existing(view, {p for s in stack.services for m in binds(s) for p in _paths(m)})
+    is_certain, mistakes = len(copies) >= node_count, Mistakes()
+    present = {path for own in copies for path in own}
+    for old in (row["Spec"] for row in deployed):
+        # A developer's files must not take the place of data that is lost or out of reach.
+        if not is_certain or homes.has_home(old):
+            present.update(mount["Source"] for mount in binds(old))
+    for spec, section in zip(stack.services, stack.sections["services"], strict=True):
+        entries = {entry.text("target"): entry for entry in section.entries("volumes")}
+        for mount in binds(spec) if copies else ():
+            if present & _paths(mount):
+                continue
+            entry, path = entries[mount["Target"]], Path(mount["Source"])
+            subject = f"service {spec['Name']} mounts {path}, which no node has"
+            try:
+                files = (
+                    _read(path)
+                    if entry.raw(PROJECT_KEY)
+                    else _refuse("it is outside of the project")
+                )
+            except OSError as error:
+                message = f"{subject}, and which cannot be sent: {error.strerror or error}"
+                if is_strict and is_certain and homes.replicas(spec) != 0:
+                    with mistakes.collect():
+                        raise DataError(message, at=entry.at, hint=_HINT) from None
+                else:
+                    progress(f"warning: {message}")
+                continue
+            _attach(stack, spec, mount, files)
+            if not mount.get("ReadOnly"):
+                progress(
+                    f"warning: {subject}, so it gets a read-only copy; add :ro, "
+                    "or use a named volume for data"
+                )
+    mistakes.raise_all()
+    return stack
+
+
+def _existing(view: ClusterView, paths: set[str]) -> list[set[str]]:
+    """Return the paths that exist, for each node that answers."""
+    answers = []
+
+    def ask(node: Node) -> tuple[()]:
+        with suppress(ProvisionError, TypeError):  # no sudo, or a malformed answer
+            answers.append(paths & set(homes.on_node(view, node, "existing", sorted(paths))))
+        return ()
+
+    view.for_each(view.nodes, ask)
+    return answers
+
+
+def _paths(mount: Spec) -> set[str]:
+    return {mount["Source"], mount.get(EARLIER_SOURCE) or mount["Source"]}
+
+
+def _refuse(reason: object) -> NoReturn:
+    raise reason if isinstance(reason, OSError) else OSError(reason)
+
+
+def _walk(top: Path) -> Iterator[Path]:
+    for folder, folders, names in os.walk(top, onerror=_refuse):
+        folders[:] = [name for name in folders if name not in _SKIPPED]
+        yield from (Path(folder, name) for name in folders if Path(folder, name).is_symlink())
+        yield from (Path(folder, name) for name in names if name not in _SKIPPED)
+
+
+def _read(top: Path) -> dict[Path, bytes]:
+    """Return the content of a file, or of a folder's files. Raises OSError."""
+    files = sorted(islice(_walk(top), MAX_FILES + 1)) if top.is_dir() else [top]
+    sizes = [file.stat().st_size / 1024 for file in files]
+    if not files:
+        _refuse("it is empty, so it is probably meant for data")
+    if len(files) > MAX_FILES or max(sizes) >= MAX_FILE_KIB or sum(sizes) > MAX_KIB:
+        _refuse(
+            f"the limits are {MAX_FILES} files, {MAX_FILE_KIB} KiB each and {MAX_KIB} KiB in all"
+        )
+    for file in files:
+        if not (file.is_file() and file.resolve().is_relative_to(top.resolve())):
+            _refuse(f"{file} is a link or a special file")
+    return {file: file.read_bytes() for file in files}
+
+
+def _attach(stack: Stack, spec: Spec, mount: Spec, files: Mapping[Path, bytes]) -> None:
+    container, top = spec["TaskTemplate"]["ContainerSpec"], Path(mount["Source"])
+    container["Mounts"].remove(mount)
+    place = posixpath.normpath(mount["Target"])
+    given = (*container.get("Configs", ()), *container.get("Secrets", ()))
+    targets = [*(m["Target"] for m in container["Mounts"]), *(r["File"]["Name"] for r in given)]
+    inner = [target for target in targets if Path(target).is_relative_to(place)]
+    if top.is_dir():  # It hides the image's files, and refuses writes that would get lost.
+        container["Mounts"].append({"Type": "tmpfs", "Target": place, "ReadOnly": True})
+    for file, content in files.items():
+        target, status = Path(place, file.relative_to(top)), file.stat()
+        if any(map(target.is_relative_to, inner)):
+            continue
+        is_public = bool(status.st_mode & 0o004)
+        is_secret = not is_public or file.name.startswith(".env") or b"PRIVATE KEY" in content
+        title, objects = ("Secret", stack.secrets) if is_secret else ("Config", stack.configs)
+        stored = _stored(stack.name, target, content)
+        objects += [] if stored in objects else [stored]
+        user, group = (0, 0) if is_public else (status.st_uid, status.st_gid)
+        details = {
+            "Name": str(target),
+            "UID": str(user),
+            "GID": str(group),
+            "Mode": status.st_mode & 0o555,
+        }
+        container.setdefault(f"{title}s", []).append(
+            {f"{title}Name": stored["name"], "File": details}
+        )
+
+
+def _stored(stack: str, target: Path, content: bytes) -> Spec:
+    version = hashlib.sha256(os.fsencode(f"{stack}\0{target}\0") + content).hexdigest()[:10]
+    body: Spec = {
+        "Labels": {STACK_LABEL: stack, VERSION_LABEL: version},
+        # A swarm refuses empty content, but not a template that gives none.
+        "Data": base64.b64encode(content or b'{{""}}').decode(),
+        **({} if content else {"Templating": {"Name": "golang"}}),
+    }
+    name = re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:53]
+    return {"name": f"{name}-{version}", "body": body}

@@ -1,0 +1,190 @@
+"""Keep the versions of a stack that have worked, as configs in the swarm.
+
+docs/reference/compose.md describes a record.
+"""
+
+from __future__ import annotations
+
+import base64
+import copy
+import json
+import secrets
+import zlib
+from collections.abc import Collection, Mapping
+from dataclasses import asdict, dataclass, fields, replace
+from datetime import UTC, datetime
+from typing import Any
+
+from provision.access import homes
+from provision.agent.docker.registries import full_name
+from provision.agent.docker.stack_parts import KEEPS_LABEL, remove, stack_objects
+from provision.agent.docker.stack_specs import STACK_LABEL, differences, references
+from provision.agent.docker.swarm import update_object
+from provision.agent.docker.task_ends import Ends, can_end
+from provision.agent.engine_api import Engine, segment
+from provision.errors import UsageError
+
+FORMAT = 1
+KEPT = 5
+"""The number of releases that a stack keeps."""
+
+_LABEL, _TURN, _STATE = "provision.release", "provision.release.turn", "provision.release.state"
+
+Spec = dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """A version of a stack whose deployment has succeeded.
+
+    Parameters:
+        parent: the number of the release that ran before it, or 0.
+        services: the Specs by name. They have networks by name, and no homes.
+        jobs: the services whose tasks have finished.
+        others: the stack's services that were not in its files.
+    """
+
+    number: int
+    parent: int
+    time: str
+    services: Mapping[str, Spec]
+    dependencies: Mapping[str, Mapping[str, str]]
+    jobs: list[str]
+    others: list[str]
+
+    @property
+    def images(self) -> list[str]:
+        return sorted({image_of(spec) for spec in self.services.values()})
+
+    def differing(self, live: Mapping[str, Spec]) -> list[str]:
+        """Return its services that are missing among the live ones, or have other settings."""
+        return [n for n, spec in self.services.items() if differences(live.get(n, {}), spec)]
+
+
+class History:
+    """The releases of a stack, or of all stacks for "". All methods raise ModuleFailed.
+
+    Attributes:
+        releases: by the IDs of their records, in the order in which they last ran.
+        is_settled: whether the last deployment or rollback has ended with the last of them.
+    """
+
+    def __init__(self, engine: Engine, stack: str) -> None:
+        self._engine, self._stack = engine, stack
+        labels = [_LABEL, *([f"{STACK_LABEL}={stack}"] if stack else [])]
+        rows = engine.get("/configs", {"filters": {"label": labels}})
+        rows.sort(key=lambda row: (int(row["Spec"]["Labels"].get(_TURN, 0)), row["CreatedAt"]))
+        self._labels = {row["ID"]: row["Spec"]["Labels"] for row in rows}
+        self.releases = {row["ID"]: _load(row["Spec"]) for row in rows}
+        self.is_settled = bool(rows) and rows[-1]["Spec"]["Labels"].get(_STATE) == "running"
+
+    @property
+    def current(self) -> Release | None:
+        """Return the release that ran last, or to which a rollback is returning."""
+        return next(reversed(self.releases.values()), None)
+
+    def live(self) -> dict[str, Spec]:
+        """Return the stack's services in the form of a release."""
+        networks = {row["Id"]: row["Name"] for row in self._engine.get("/networks")}
+        specs = [row["Spec"] for row in stack_objects(self._engine, "services", self._stack)]
+        for spec in specs:
+            task = spec["TaskTemplate"]
+            task.pop("ForceUpdate", None)
+            spec.setdefault("EndpointSpec", {})
+            if texts := homes.constraints(spec):
+                task["Placement"]["Constraints"] = [t for t in texts if not homes.is_constraint(t)]
+            for network in task.get("Networks") or ():
+                identity = network["Target"]  # The list lacks the swarm's ID of the network host.
+                network["Target"] = (
+                    networks.get(identity)
+                    or self._engine.get(f"/networks/{segment(identity)}")["Name"]
+                )
+        return {spec["Name"]: spec for spec in specs}
+
+    def select(self, release: Release | None, *, is_running: bool) -> None:
+        """Make a release the current one, in a single write."""
+        labels = self._next_turn(is_running=is_running)
+        for identity in [key for key, known in self.releases.items() if known is release]:
+            update_object(
+                self._engine,
+                f"/configs/{segment(identity)}",
+                lambda row: {**row["Spec"], "Labels": row["Spec"]["Labels"] | labels},
+            )
+            self._labels[identity] |= labels
+            self.releases[identity] = self.releases.pop(identity)
+
+    def record(self, names: Collection[str], dependencies: Mapping[str, Mapping[str, str]]) -> None:
+        """Remember that these services work as they are now."""
+        live, current = self.live(), self.current
+        if current and current.services.keys() == set(names) and not current.differing(live):
+            self.select(current, is_running=True)
+            return
+        rows = stack_objects(self._engine, "services", self._stack)
+        release = Release(
+            max((known.number for known in self.releases.values()), default=0) + 1,
+            current.number if current else 0,
+            datetime.now(UTC).isoformat(timespec="seconds"),
+            {name: live[name] for name in names},
+            dependencies,
+            [
+                r["Spec"]["Name"]
+                for r in rows
+                if can_end(r["Spec"]) and Ends(self._engine, r).is_done
+            ],
+            sorted(live.keys() - set(names)),
+        )
+        self._store(release, self._next_turn(is_running=True))
+        self.keep_only(KEPT)
+
+    def keep_only(self, count: int) -> None:
+        for identity in list(self.releases)[:-count]:
+            remove(self._engine, "configs", identity)
+            del self.releases[identity]
+
+    def pin(self, image: str, version: str) -> None:
+        """Let releases use a build's own tag, because its plain name now means another build."""
+        for identity, release in list(self.releases.items()):
+            if image in map(full_name, release.images):
+                services = copy.deepcopy(release.services)
+                for spec in services.values():
+                    if full_name(image_of(spec)) == image:
+                        spec["TaskTemplate"]["ContainerSpec"]["Image"] = version
+                self._store(replace(release, services=services), self._labels[identity])
+                remove(self._engine, "configs", identity)
+                del self.releases[identity]
+
+    def _next_turn(self, *, is_running: bool) -> dict[str, str]:
+        turn = max((int(labels.get(_TURN, 0)) for labels in self._labels.values()), default=0)
+        return {_TURN: str(turn + 1), _STATE: "running" if is_running else "changing"}
+
+    def _store(self, release: Release, turn: Mapping[str, str]) -> None:
+        specs = release.services.values()
+        used = {
+            i for spec in specs for kind in ("secrets", "configs") for i in references(spec, kind)
+        }
+        labels = {
+            **turn,
+            _LABEL: str(FORMAT),
+            STACK_LABEL: self._stack,
+            KEEPS_LABEL: " ".join(sorted(used)),
+        }
+        data = base64.b64encode(zlib.compress(json.dumps(asdict(release)).encode())).decode()
+        name = f"provision-release-{release.number}-{secrets.token_hex(5)}"
+        created = self._engine.post(
+            "/configs/create", {"Name": name, "Labels": labels, "Data": data}
+        )
+        self.releases[created["ID"]], self._labels[created["ID"]] = release, labels
+
+
+def image_of(spec: Mapping[str, Any]) -> str:
+    return str((spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""))
+
+
+def _load(record: Mapping[str, Any]) -> Release:
+    if record["Labels"][_LABEL] != str(FORMAT):
+        raise UsageError(
+            f"a later version of provision has recorded the release in config {record['Name']}",
+            hint="upgrade provision",
+        )
+    data = json.loads(zlib.decompress(base64.b64decode(record["Data"])))
+    return Release(**{field.name: data[field.name] for field in fields(Release)})
