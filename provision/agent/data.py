@@ -387,7 +387,7 @@ def _copy_owner(model: str, path: str) -> None:
 
 
 STEPS: Dict[str, Callable[..., Any]] = {
-    step.__name__: step for step in (examine, mark, unmark, writers, pack, unpack, switch)
+    step.__name__: step for step in (examine, existing, mark, unmark, writers, pack, unpack, switch)
 }
 
 

@@ -157,7 +157,7 @@ def test_build_sections_are_merged_and_their_images_get_names() -> None:
     [
         ("a: {build: missing}", "not a folder on this machine"),
         ("a: {build: .}", "Dockerfile, which does not exist"),
-        ("a: {build: {context: app, secrets: [a]}}", "has no 'secrets'"),
+        ("a: {build: {context: app, secrets: [a]}}", "not a top-level secret"),
         (f"a: {{build: app, image: 'a@sha256:{'0' * 64}'}}", "not a name for a build"),
         ("a: {build: app, image: a}, b: {build: {context: app, target: b}, image: a}", "other set"),
     ],
