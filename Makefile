@@ -113,10 +113,10 @@ docs: $(VENV)/.installed ## Build the documentation as a website in site/
 	$(PYTHON) scripts/generate-docs
 	$(VENV)/bin/mkdocs build --strict
 
-bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-roles bench-startup: bench-%: test-prerequisites ## Run a benchmark; docs/performance.md describes them
+bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-roles bench-startup: bench-%: test-prerequisites ## Run a benchmark; docs/reference/performance.md describes them
 	$(WITH_ENGINE) $(PYTHON) benchmarks/$*.py
 
-bench-tables: test-prerequisites ## Write the latest benchmark results to docs/performance.md
+bench-tables: test-prerequisites ## Write the latest benchmark results to docs/reference/performance.md
 	$(PYTHON) benchmarks/tables.py
 
 clean: ## Remove .venv, caches and reports, but no clusters

@@ -7,18 +7,14 @@ theme:
 nav:
   - Overview: index.md
   - Tutorial: tutorial.md
+  - Walkthrough: walkthrough.md
   - Support and limits: support.md
   - Guides:
       - Clusters: clusters.md
       - Machines: machines.md
       - Existing servers: servers.md
-      - SSH: ssh.md
-      - Inventories: inventories.md
-      - Addresses and ports: networks.md
-      - Firewalls and MTU: network-checks.md
       - Node images, mirrors and proxies: node-images.md
       - Verification: verify.md
-      - Single machines: machine-commands.md
       - Docker Swarm: swarm.md
       - Consul: consul.md
       - Upgrade, back up and recover: operations.md
@@ -34,21 +30,44 @@ nav:
       - Troubleshooting: troubleshooting.md
       - Upgrade and uninstall provision: upgrading.md
   - Reference:
-      - Commands: reference/commands.md
-      - provision.yaml: reference/provision-yaml.md
-      - Environment variables: reference/environment.md
-      - Stored formats: reference/formats.md
-      - Python API: reference/python.md
-      - Ansible compatibility: compatibility.md
-      - Keywords: reference/keywords.md
-      - Modules: reference/modules.md
-      - Filters, tests and lookups: reference/filters.md
-  - Background:
-      - How provision works: design.md
-      - Security: security.md
-      - Performance: performance.md
-      - Repairs and deadlines: repairs.md
-      - Reliability: reliability.md
+      - Contents: reference/index.md
+      - Commands and files:
+          - Commands: reference/commands.md
+          - provision.yaml: reference/provision-yaml.md
+          - Compose files: reference/compose.md
+          - Environment variables: reference/environment.md
+          - Stored formats: reference/formats.md
+          - Python API: reference/python.md
+          - Single machines: reference/machine-commands.md
+          - Error messages: reference/errors.md
+      - Clusters:
+          - Cluster life cycle: reference/lifecycle.md
+          - Drivers and images: reference/drivers.md
+          - Services during maintenance: reference/maintenance.md
+          - Consul's agents: reference/consul-agents.md
+          - Metrics and alerts: reference/metrics.md
+          - Repairs and deadlines: reference/repairs.md
+      - Servers:
+          - Requirements of servers: reference/server-rules.md
+          - SSH: reference/ssh.md
+          - Inventories: reference/inventories.md
+          - Addresses, ports and MTU: reference/networks.md
+      - Playbooks and tests:
+          - Playbook runner: reference/runner.md
+          - Ansible compatibility: reference/compatibility.md
+          - Keywords: reference/keywords.md
+          - Modules: reference/modules.md
+          - Filters, tests, lookups: reference/filters.md
+          - Checks and tests: reference/checks.md
+      - Releases:
+          - Changes between releases: reference/release-changes.md
+          - Files and system changes: reference/installed-files.md
+      - Background:
+          - How provision works: reference/design.md
+          - Security: reference/security.md
+          - Performance: reference/performance.md
+          - Reliability: reference/reliability.md
+          - Test methods: reference/evidence.md
 markdown_extensions:
   - admonition
   - tables

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write the measured tables into docs/performance.md, between its two markers.
+"""Write the measured tables into docs/reference/performance.md, between its two markers.
 
 benchmarks/tables.py
 """
@@ -14,7 +14,7 @@ from typing import Any
 from common.results import RESULTS
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE = ROOT / "docs" / "performance.md"
+PAGE = ROOT / "docs" / "reference" / "performance.md"
 CHARTS = ROOT / "docs" / "images" / "performance"
 BEGIN, END = "<!-- measured: begin -->", "<!-- measured: end -->"
 TARGETS = {
@@ -38,7 +38,7 @@ TARGETS = {
 def section(name: str, data: dict[str, Any]) -> str:
     """Return the section of one benchmark: its chart, command, hardware and figures."""
     lines = [f"### {data['title'][:1].upper()}{data['title'][1:]}", ""]
-    lines += [f"![{data['title']}](images/performance/{name}.svg)", ""]
+    lines += [f"![{data['title']}](../images/performance/{name}.svg)", ""]
     lines += [
         f"`make {TARGETS[name]}` on {data['machine']}.",
         "",

@@ -194,7 +194,7 @@ class Guest:
 
 
 def undocumented_changes(before: set[str], after: set[str]) -> list[str]:
-    """Return the differences between two states that docs/machines.md does not name."""
+    """Return the differences between two states that docs/reference/drivers.md omits."""
     # A module that was loaded adds settings and devices. A changed value also removes a fact.
     documented = (
         r"\+ (module|device|setting (?!/proc/sys/fs/binfmt))|. setting \S+/max_user_instances"

@@ -13,7 +13,7 @@ class Contradiction(NamedTuple):
 
     Parameters:
         facts: a regular expression for their whole paths.
-        mention: words with which docs/upgrading.md tells users about it.
+        mention: words with which docs/reference/release-changes.md tells users about it.
     """
 
     release: str

@@ -44,7 +44,8 @@ def test_a_record_is_complete_and_in_the_format_of_the_recorder(release: str) ->
 @pytest.mark.parametrize("entry", CONTRADICTIONS, ids=lambda entry: entry.mention)
 def test_a_contradiction_is_about_a_record_and_in_the_upgrade_notes(entry: Contradiction) -> None:
     assert any(re.fullmatch(entry.facts, " > ".join(key)) for key in records()[entry.release])
-    assert entry.mention in " ".join((DOCS / "upgrading.md").read_text().split())
+    page = (DOCS / "reference" / "release-changes.md").read_text()
+    assert entry.mention in " ".join(page.split())
 
 
 def test_the_reference_lists_exactly_the_supported_modules() -> None:

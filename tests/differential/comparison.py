@@ -69,7 +69,7 @@ class Run(NamedTuple):
 
 @dataclass(frozen=True)
 class Difference:
-    """A deliberate difference, which docs/compatibility.md lists.
+    """A deliberate difference, which docs/reference/compatibility.md lists.
 
     Parameters:
         subject: the modules, as Markdown.

@@ -26,10 +26,8 @@ _LEVELS = ("play", "role", "block", "task", "handler")
 def pages(root: Path) -> dict[Path, str]:
     """Return the content of each generated page by its path."""
     folder = root / "docs" / "reference"
-    playbooks, compatibility = (
-        root / "docs" / f"{name}.md" for name in ("playbooks", "compatibility")
-    )
-    reliability = root / "docs" / "reliability.md"
+    runner, compatibility = folder / "runner.md", folder / "compatibility.md"
+    reliability = folder / "reliability.md"
     return {
         folder / "commands.md": "\n".join(commands.page()) + "\n",
         folder / "provision-yaml.md": "\n".join(project_file.page()) + "\n",
@@ -37,7 +35,7 @@ def pages(root: Path) -> dict[Path, str]:
         folder / "keywords.md": "\n".join(_keywords()) + "\n",
         folder / "modules.md": "\n".join(_modules()) + "\n",
         folder / "filters.md": "\n".join(_filters()) + "\n",
-        playbooks: _with_settings(playbooks.read_text(encoding="utf-8")),
+        runner: _with_settings(runner.read_text(encoding="utf-8")),
         compatibility: _with_differences(compatibility.read_text(encoding="utf-8")),
         reliability: _with_results(reliability.read_text(encoding="utf-8")),
     }
@@ -137,7 +135,7 @@ def _filters() -> Iterator[str]:
     yield from ("", "## Filters and tests of collections", "")
     yield "If their collection is not installed, provision uses its own version of these."
     yield "`json_query` and the address filters need the"
-    yield "[extra `filters`](../playbooks.md#filters-of-collections)."
+    yield "[extra `filters`](runner.md#filters-of-collections)."
     for kind, functions in FALLBACKS.items():
         yield from ("", f"{kind.title()}s: " + ", ".join(f"`{name}`" for name in sorted(functions)))
 

@@ -20,7 +20,7 @@ SECTIONS = {
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
-        "[releases that mirrors have dropped](../node-images.md).",
+        "[releases that mirrors have dropped](drivers.md).",
         "PROVISION_CLOUD_IMAGES": "Mirror of Debian's cloud images, for [VMs](../machines.md).",
     },
     "Folders and terminal": {
@@ -92,5 +92,5 @@ def page() -> Iterator[str]:
             ("variable", "effect"),
             ((", ".join(f"`{name}`" for name in row.split()), text) for row, text in rows.items()),
         )
-    yield "\nThese variables override [`ansible.cfg`](../playbooks.md#ansiblecfg):\n"
+    yield "\nThese variables override [`ansible.cfg`](runner.md#ansiblecfg):\n"
     yield textwrap.fill(", ".join(sorted(f"`{setting.variable}`" for setting in SETTINGS)), 120)

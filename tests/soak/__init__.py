@@ -1,4 +1,4 @@
 """Soak test: run a random sequence of operations on one cluster, which must not lose data.
 
-Run ``python -m tests.soak --help``. docs/reliability.md explains the test.
+Run ``python -m tests.soak --help``. docs/reference/reliability.md explains the test.
 """

@@ -50,7 +50,7 @@ from tests.soak.run import soak
     "--results",
     type=click.Path(path_type=Path),
     default=RESULTS,
-    help="Append the outcome of each fault to this file. docs/reliability.md uses the default.",
+    help="Append the outcome of each fault to this file. The documentation uses the default.",
 )
 @click.option(
     "--lives",

@@ -1,4 +1,4 @@
-"""Record each fault of the soak test, and create the tables of docs/reliability.md."""
+"""Record each fault of the soak test, and create the tables of docs/reference/reliability.md."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ COLUMNS = ("times caused", "recovered", "median time to recover", "lost", "comma
 """The columns that `rows` yields after the name of a group."""
 
 RESULTS = Path(__file__).with_name("results.jsonl")
-"""The recorded faults, one per line, from which docs/reliability.md is generated."""
+"""The recorded faults, one per line, from which docs/reference/reliability.md is generated."""
 
 
 @dataclass(frozen=True, slots=True)

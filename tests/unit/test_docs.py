@@ -17,11 +17,13 @@ from provision.cluster.project.project_file import FILE, read_project_file, role
 ROOT = Path(__file__).parents[2]
 ROLES = ROOT / "playbooks" / "roles"
 ROLE_PAGES = sorted(ROLES.glob("*/README.md"))
+REFERENCE = ROOT / "docs" / "reference"
 PAGES = [
     ROOT / "README.md",
     ROOT / "inventory" / "README.md",
     *sorted((ROOT / "docs").glob("*.md")),
-    ROOT / "docs" / "reference" / "provision-yaml.md",
+    # commands.md has usage lines, which are not commands.
+    *sorted(set(REFERENCE.glob("*.md")) - {REFERENCE / "commands.md"}),
     *ROLE_PAGES,
 ]
 
@@ -83,7 +85,7 @@ def test_example_of_a_role_is_valid(
     assert run(["play", "site.yml", "-i", "node,", "--syntax-check", "--strict"]) == 0
 
 
-def test_each_message_on_the_troubleshooting_page_is_in_the_source() -> None:
+def test_each_message_on_the_page_of_errors_is_in_the_source() -> None:
     texts = "\n".join(
         node.value
         for package in ("access", "cli", "cluster", "machines", "transport", "verify")
@@ -91,14 +93,14 @@ def test_each_message_on_the_troubleshooting_page_is_in_the_source() -> None:
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8")))
         if isinstance(node, ast.Constant) and isinstance(node.value, str)
     )
-    rows = examples(r"^\| (`.+?) \|", [ROOT / "docs" / "troubleshooting.md"])
+    rows = examples(r"^\| (`.+?) \|", [REFERENCE / "errors.md"])
     messages = [message for _, row in rows for message in re.findall("`([^`]+)`", row)]
     assert messages
     parts = [part.strip() for message in messages for part in message.split("...")]
     assert [part for part in parts if part not in texts] == []
 
 
-@pytest.mark.parametrize("page", ["CONTRIBUTING.md", "docs/design.md"])
+@pytest.mark.parametrize("page", ["CONTRIBUTING.md", "docs/reference/design.md"])
 def test_files_that_developers_should_read_exist(page: str) -> None:
     text = (ROOT / page).read_text(encoding="utf-8")
     files = re.findall(r"`((?:provision|playbooks|tests)/[\w/.]+)`", text)
@@ -108,7 +110,7 @@ def test_files_that_developers_should_read_exist(page: str) -> None:
 
 def test_each_claim_on_the_security_page_names_a_test_that_exists() -> None:
     tests = "".join(file.read_text(encoding="utf-8") for file in (ROOT / "tests").rglob("*.py"))
-    rows = re.findall(r"^\| (.+) \| (.+) \|$", (ROOT / "docs" / "security.md").read_text(), re.M)
+    rows = re.findall(r"^\| (.+) \| (.+) \|$", (REFERENCE / "security.md").read_text(), re.M)
     claims = [row for row in rows if row[0] not in {"claim", "---"}]
     assert claims
     for claim, evidence in claims:

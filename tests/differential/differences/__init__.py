@@ -1,6 +1,6 @@
 """The deliberate differences between provision and the reference, one file per area.
 
-Each file has a tuple ``DIFFERENCES``. `make docs` writes them to docs/compatibility.md.
+Each file has a tuple ``DIFFERENCES``. `make docs` writes them to docs/reference/compatibility.md.
 """
 
 from __future__ import annotations

@@ -331,7 +331,7 @@ DIFFERENCES = (
 )
 
 KNOWN = (
-    # docs/compatibility.md and docs/security.md list those without a subject.
+    # docs/reference/compatibility.md and docs/reference/security.md list those without a subject.
     Difference("", "check mode assumes earlier tasks", None, _assumes_earlier_tasks),
     *DIFFERENCES,
     Difference("", "links of other users are refused", None, _refuses_foreign_links),

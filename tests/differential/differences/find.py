@@ -179,6 +179,6 @@ DIFFERENCES = (
 
 KNOWN = (
     *DIFFERENCES,
-    # docs/compatibility.md lists this one for all modules.
+    # docs/reference/compatibility.md lists this one for all modules.
     Difference("", "spaces around the items of a list are removed", None, _trims_lists_in_text),
 )

@@ -105,7 +105,7 @@ consul_leaders: "{{ consul_running | map(attribute='leader') | unique | list }}"
 consul_leader_host: "{{ inventory_hostname }}"
 
 # Tokens are derived from the seed: nothing has to be exchanged, and an interrupted run finds what it
-# created. docs/consul.md describes what each token allows. Roles monitoring and docker derive their own.
+# created. docs/reference/consul-agents.md lists the tokens. Roles monitoring and docker derive their own.
 consul_management_token: "{{ (consul_acl_seed ~ ' management') | hash('sha256') | to_uuid }}"
 consul_agent_token: "{{ (consul_acl_seed ~ ' agent ' ~ inventory_hostname) | hash('sha256') | to_uuid }}"
 consul_dns_token: "{{ (consul_acl_seed ~ ' dns') | hash('sha256') | to_uuid }}"
