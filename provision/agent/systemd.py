@@ -228,10 +228,6 @@ def _start(
     if task.check:
         return
     completed = manager.control(action, *no_block, unit)
-    if completed.rc != 0 and manager.show(unit).get("Result") == "start-limit-hit":
-        # Tasks follow each other faster than under Ansible, and systemd limits the rate of starts.
-        manager.control("reset-failed", unit)
-        completed = manager.control(action, *no_block, unit)
     if completed.rc != 0:
         output = (completed.stderr or completed.stdout).strip()
         raise task.fail(

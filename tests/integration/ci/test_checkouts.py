@@ -1,6 +1,5 @@
 """Test a collection's role that turns off root's login, with and without its scenario."""
 
-import json
 import shutil
 from pathlib import Path
 
@@ -67,10 +66,7 @@ def test_a_node_stays_manageable_without_the_login_of_root(tmp_path, monkeypatch
         return provision("ssh", "1", "id -un").split()[-1]
 
     try:
-        often = json.dumps({"restarts": 7})  # more than systemd allows in ten seconds
-        output = provision(
-            "test", "tests/test.yml", "--on", name, "--plain", "--nodes=1", "-e", often
-        )
+        output = provision("test", "tests/test.yml", "--on", name, "--plain", "--nodes=1")
         assert "the user is now provision" in output
         assert "cannot change to root" in provision(
             "up", "--no-install", "-e", "ansible_user=root", expect=2
