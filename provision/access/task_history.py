@@ -61,14 +61,6 @@ def was_stopped(view: ClusterView, task: Task) -> bool | None:
     return None
 
 
-def is_server(spec: homes.Spec) -> bool:
-    """Return whether a service has a published port or a health check, so it never finishes."""
-    health = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Healthcheck") or {}
-    has_check = (health.get("Test") or ["NONE"]) != ["NONE"]
-    is_once = spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "none"
-    return (has_check and not is_once) or bool((spec.get("EndpointSpec") or {}).get("Ports"))
-
-
 def crashes(history: Sequence[Task], now: float) -> list[Task]:
     """Return a replica's last crashes, unless its task has run twice as long as any of them."""
     current, *earlier = history

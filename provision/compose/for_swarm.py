@@ -10,6 +10,7 @@ from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
+from provision.compose.build import build_secrets
 from provision.compose.document import Document, merge
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
@@ -40,7 +41,24 @@ def with_profiles(document: Document, active: Collection[str], mistakes: Mistake
             kept.append(name)
         else:
             mistakes.forget(name)
-    return replace(document, parts={**document.parts, "services": services.only(*kept)})
+    parts = {**document.parts, "services": services.only(*kept)}
+    for kind in ("secrets", "configs"):
+        unused = _sources(services, kind) - _sources(parts["services"], kind)
+        parts[kind] = parts[kind].only(*(key for key in parts[kind].names() if key not in unused))
+        for key in unused:
+            mistakes.forget(f"{kind}/{key}")
+    return replace(document, parts=parts)
+
+
+def _sources(services: Section, kind: str) -> set[str | None]:
+    return {
+        entry.text("source")
+        for _, service in services.sections()
+        for entry in (
+            *service.entries(kind),
+            *(build_secrets(service) if kind == "secrets" else ()),
+        )
+    }
 
 
 def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, dict[str, str]]:
@@ -151,7 +169,8 @@ def _restart(settings: dict[str, Any], *, must_end: bool) -> None:
         _default(settings, ("restart_policy", "condition"), "none")
     elif must_end and "restart_policy" in deploy:
         _default(settings, ("restart_policy", "condition"), "on-failure")
-    if must_end and not str(deploy.get("mode")).endswith("job"):
+    may_end = restart in ("no", False) and not (has_policy or settings.get("ports"))
+    if (must_end or may_end) and not str(deploy.get("mode")).endswith("job"):
         # To Swarm's updater, a task that ends has failed.
         update = {"update_config": {"failure_action": "continue"}}
         settings["deploy"] = merge("deploy", settings.get("deploy"), update)

@@ -74,7 +74,7 @@ class LongForm:
                 )
             elif part in ("secrets", "configs"):
                 expanded[name] = {CONTENT_KEY: b"invalid"}
-                with self._mistakes.collect():
+                with self._mistakes.collect(f"{part}/{name}"):
                     expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
             elif "labels" in section:
                 expanded[name] = _copy(entries.raw(name))

@@ -27,7 +27,7 @@ class Mistakes:
 
     def __init__(self, *, stops: bool = False) -> None:
         self._stops = stops
-        self._errors: dict[str, tuple[str, DataError]] = {}
+        self._errors: list[tuple[str, DataError]] = []
 
     @contextmanager
     def collect(self, service: str = "") -> Iterator[None]:
@@ -38,13 +38,13 @@ class Mistakes:
             if self._stops:
                 raise
             for part in (error, *getattr(error, "others", ())):
-                self._errors.setdefault(part.message, (service, part))
+                self._errors.append((service, part))
 
     def forget(self, service: str) -> None:
-        """Drop the errors of a service that is not deployed."""
-        self._errors = {key: entry for key, entry in self._errors.items() if entry[0] != service}
+        """Drop the errors of a service, secret or config that is not deployed."""
+        self._errors = [entry for entry in self._errors if entry[0] != service]
 
     def raise_all(self) -> None:
         if self._errors:
-            first, *others = (error for _, error in self._errors.values())
+            first, *others = {error.message: error for _, error in self._errors}.values()
             raise SeveralMistakes(first.message, at=first.at, hint=first.hint, others=others)

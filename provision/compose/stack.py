@@ -85,7 +85,8 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
     if not parts["services"]:
         raise DataError("this compose file has no services", at=document.at)
     names = Names(name, parts)
-    mistakes, services, networks = mistakes or Mistakes(stops=True), [], []
+    mistakes, networks = mistakes or Mistakes(stops=True), []
+    services: list[dict[str, Any]] = []
     for key, section in parts["services"].sections():
         count = len(services)
         with mistakes.collect():

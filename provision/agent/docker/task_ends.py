@@ -34,11 +34,19 @@ def can_end(spec: Row) -> bool:
     )
 
 
+def is_server(spec: Row) -> bool:
+    """Return whether a service has a published port or a health check, so it never finishes."""
+    health = (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Healthcheck") or {}
+    has_check = (health.get("Test") or ["NONE"]) != ["NONE"]
+    is_once = spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "none"
+    return (has_check and not is_once) or bool((spec.get("EndpointSpec") or {}).get("Ports"))
+
+
 class Ends:
     """The latest task of each replica.
 
     Attributes:
-        finished: those that have done their work. A service with a published port never has.
+        finished: those that have done their work. A server never has.
         dead: those that have ended otherwise, and that Swarm does not replace.
         running: those of the present version that run.
         is_done: all replicas have finished.
@@ -57,10 +65,9 @@ class Ends:
         self.running = [task for task in tasks if task["Status"]["State"] == "running"]
         self.finished: List[Row] = []
         self.dead: List[Row] = []
-        has_ports = bool((spec.get("EndpointSpec") or {}).get("Ports"))
         for task in tasks if can_end(spec) else ():
             state, is_given_up = task["Status"]["State"], task["DesiredState"] == "shutdown"
-            if state == "complete" and (is_job(spec) or (is_given_up and not has_ports)):
+            if state == "complete" and (is_job(spec) or (is_given_up and not is_server(spec))):
                 self.finished.append(task)
             elif state in ("complete", "failed", "rejected") and is_given_up:
                 self.dead.append(task)

@@ -291,7 +291,7 @@ def _finished(
         f"`{services.start_again(service.name).line}` starts it again"
         for service in listed or ()
         if service.running < service.desired
-        and not service.mode.endswith("job")
+        and not (service.mode.endswith("job") or service.runs_once)
         and not any(check.findings for check in checks)
     ]
 

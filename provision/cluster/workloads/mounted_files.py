@@ -11,7 +11,7 @@ import hashlib
 import os
 import posixpath
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
@@ -44,8 +44,7 @@ def binds(spec: Mapping[str, Any]) -> list[Spec]:
 def with_mounted_files(
     stack: Stack,
     view: ClusterView,
-    node_count: int,
-    deployed: Sequence[Mapping[str, Any]],
+    swarm: homes.Homes,
     progress: Callable[[str], None],
     *,
     is_strict: bool,
@@ -53,8 +52,6 @@ def with_mounted_files(
     """Return the stack with configs and secrets in place of the mounts that no node has.
 
     Parameters:
-        node_count: the size of the swarm. A node that does not answer may have the path.
-        deployed: the swarm's services.
         is_strict: a path that cannot be sent is an error, and not a warning.
 
     Raises:
@@ -67,20 +64,22 @@ def with_mounted_files(
         configs=[*stack.configs],
     )
     copies = _existing(view, {p for s in stack.services for m in binds(s) for p in _paths(m)})
-    is_certain, mistakes = len(copies) >= node_count, Mistakes()
+    is_certain, mistakes = len(copies) >= len(dict(swarm.entries)), Mistakes()
     present = {path for own in copies for path in own}
-    for old in (row["Spec"] for row in deployed):
-        # A developer's files must not take the place of data that is lost or out of reach.
-        if not is_certain or homes.has_home(old):
-            present.update(mount["Source"] for mount in binds(old))
+    # A developer's files must not take the place of data that is lost or out of reach.
+    present.update(path for home in swarm.records.values() for path in home.data)
+    if not is_certain:
+        present.update(mount["Source"] for old in swarm.specs.values() for mount in binds(old))
     for spec, section in zip(stack.services, stack.sections["services"], strict=True):
         entries = {entry.text("target"): entry for entry in section.entries("volumes")}
         for mount in binds(spec) if copies else ():
-            if present & _paths(mount):
+            if present & _paths(mount) or mount["Target"] not in entries:
                 continue
             entry, path = entries[mount["Target"]], Path(mount["Source"])
             subject = f"service {spec['Name']} mounts {path}, which no node has"
             try:
+                if not (is_certain or mount.get("ReadOnly") or spec["Name"] in swarm.specs):
+                    _refuse("it may be data on a node that does not answer")
                 files = (
                     _read(path)
                     if entry.raw(PROJECT_KEY)

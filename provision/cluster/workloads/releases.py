@@ -116,22 +116,25 @@ class History:
     def record(self, names: Collection[str], dependencies: Mapping[str, Mapping[str, str]]) -> None:
         """Remember that these services work as they are now."""
         live, current = self.live(), self.current
-        if current and current.services.keys() == set(names) and not current.differing(live):
+        # Another profile or file may have deployed the rest of the stack.
+        services = {n: spec for n, spec in current.services.items() if n in live} if current else {}
+        services |= {name: live[name] for name in names}
+        jobs = {*self._finished(), *(set(current.jobs if current else ()) - set(names))}
+        if (
+            current
+            and current.services.keys() == services.keys()
+            and not current.differing(services)
+        ):
             self.select(current, is_running=True)
             return
-        rows = stack_objects(self._engine, "services", self._stack)
         release = Release(
             max((known.number for known in self.releases.values()), default=0) + 1,
             current.number if current else 0,
             datetime.now(UTC).isoformat(timespec="seconds"),
-            {name: live[name] for name in names},
+            services,
             dependencies,
-            [
-                r["Spec"]["Name"]
-                for r in rows
-                if can_end(r["Spec"]) and Ends(self._engine, r).is_done
-            ],
-            sorted(live.keys() - set(names)),
+            sorted(jobs & services.keys()),
+            sorted(live.keys() - services.keys()),
         )
         self._store(release, self._next_turn(is_running=True))
         self.keep_only(KEPT)
@@ -149,9 +152,25 @@ class History:
                 for spec in services.values():
                     if full_name(image_of(spec)) == image:
                         spec["TaskTemplate"]["ContainerSpec"]["Image"] = version
-                self._store(replace(release, services=services), self._labels[identity])
-                remove(self._engine, "configs", identity)
-                del self.releases[identity]
+                self._rewrite(identity, replace(release, services=services))
+
+    def note_finished(self) -> None:
+        """Add to the current release's jobs those that have finished only after its deployment."""
+        for identity, release in list(self.releases.items())[-1:]:
+            late = (release.services.keys() & self._finished()) - set(release.jobs)
+            if late := late and late - set(release.differing(self.live())):
+                self._rewrite(identity, replace(release, jobs=sorted({*release.jobs, *late})))
+
+    def _finished(self) -> list[str]:
+        rows = stack_objects(self._engine, "services", self._stack)
+        return [
+            r["Spec"]["Name"] for r in rows if can_end(r["Spec"]) and Ends(self._engine, r).is_done
+        ]
+
+    def _rewrite(self, identity: str, release: Release) -> None:
+        self._store(release, self._labels[identity])
+        remove(self._engine, "configs", identity)
+        del self.releases[identity]
 
     def _next_turn(self, *, is_running: bool) -> dict[str, str]:
         turn = max((int(labels.get(_TURN, 0)) for labels in self._labels.values()), default=0)

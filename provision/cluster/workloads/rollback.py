@@ -14,7 +14,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.workloads import stacks
 from provision.cluster.workloads.releases import History, Release, Spec, image_of
-from provision.cluster.workloads.versions import version_name
+from provision.cluster.workloads.versions import Versions, version_name
 from provision.compose.names import PREDEFINED_NETWORKS
 from provision.compose.stack import Stack
 from provision.errors import UsageError
@@ -53,6 +53,7 @@ def roll_back(
             progress(f"note: {job} does not run again, and its work stays; --run-jobs runs it")
         specs = [spec for service, spec in release.services.items() if service not in skipped]
         stack = _stack(name, specs, release)
+        Versions(cluster, options, progress, progress).restore(stack)
         # These go first, because they may hold a port or a volume that the release needs.
         surplus = [
             s for s in live if s in outdated or s not in (*release.services, *release.others)

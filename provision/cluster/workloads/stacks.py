@@ -18,6 +18,7 @@ from provision.agent.docker.convergence import STABLE_SECONDS, Watch, has_ended_
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.docker.task_ends import is_server
 from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
@@ -113,7 +114,7 @@ def deploy(
         if stack.sections and any(map(binds, stack.services)):
             view = ready_view(cluster, engine, sessions)
             stack = with_mounted_files(
-                stack, view, len(nodes), objects.services, progress, is_strict=not options.detach
+                stack, view, Homes.read(view, engine), progress, is_strict=not options.detach
             )
     mistakes.raise_all()
     stack = _with_possible_order(stack, nodes, progress)
@@ -123,6 +124,7 @@ def deploy(
         history = History(engine, stack.name)
         if not (history.current or options.detach):
             _record_working_stack(cluster, engine, history, stack.name)
+        history.note_finished()
         history.select(history.current, is_running=False)
         try:
             result = apply(cluster, stack, options, progress, is_unproven=not history.is_settled)
@@ -133,9 +135,21 @@ def deploy(
             raise
         if not options.detach:
             history.record([spec["Name"] for spec in stack.services], stack.dependencies)
+            _note_running_jobs(stack, history, progress)
         elif history.is_settled and not result["changed"]:
             history.select(history.current, is_running=True)
     return result
+
+
+def _note_running_jobs(stack: Stack, history: History, progress: Callable[[str], None]) -> None:
+    finished = history.current.jobs if history.current else []
+    for spec in stack.services:
+        is_once = spec["TaskTemplate"].get("RestartPolicy", {}).get("Condition") == "none"
+        if is_once and replicas(spec) and not is_server(spec) and spec["Name"] not in finished:
+            progress(
+                f"note: service {spec['Name']} still runs, and is not restarted if it fails; to "
+                "wait for its end, depend on it with service_completed_successfully"
+            )
 
 
 def _record_working_stack(cluster: Cluster, engine: Engine, history: History, name: str) -> None:
@@ -189,6 +203,14 @@ def apply(
         *(waiting if options.check or options.detach else ()),
     ):
         progress(f"warning: {warning}")
+    awaited = {
+        f"service {n}" for own in stack.dependencies.values() for n in own if own[n] != "started"
+    }
+    for finding in (f for f in waiting if f.node in awaited and not options.check):
+        reason = Finding(finding.node, finding.problem, finding.reason)
+        raise TaskFailed(
+            f"stack {stack.name} is not deployed, because {reason}", hint=finding.advice
+        )
     args = SPEC.validate(
         {
             "name": stack.name,

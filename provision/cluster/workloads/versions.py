@@ -18,8 +18,9 @@ from provision.agent.docker.convergence import Watch
 from provision.agent.docker.images import content_of, find_image, find_same, tag
 from provision.agent.docker.registries import DOCKER_HUB, full_name, is_id, registry_of, split_name
 from provision.agent.docker.stack_parts import stack_objects
-from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.docker.stack_specs import IMAGE_LABEL, STACK_LABEL
 from provision.agent.docker.swarm import update_object
+from provision.agent.docker.task_ends import Ends, can_end
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
@@ -137,6 +138,20 @@ class Versions:
                     add_name(engine, version, image)
         return stack
 
+    def restore(self, stack: Stack) -> None:
+        """Bring a release's builds to all nodes. Raises TaskFailed if one is lost."""
+        for spec in stack.services:
+            version = _container(spec)["Image"]
+            if not is_version_of(version, full_name(spec["Labels"].get(IMAGE_LABEL, version))):
+                continue
+            if not any(find_image(engine, version) for engine in self._engines.values()):
+                raise TaskFailed(
+                    f"nothing was changed, because no node has the build {version} any more",
+                    hint="check out the files of that release, and deploy them with --build",
+                )
+            if not self._options.check and (source := self._on_manager(version, version)):
+                self._send(source)
+
     @cached_property
     def _engines(self) -> dict[str, Engine]:
         """The Engines that answer, by node."""
@@ -173,7 +188,8 @@ class Versions:
         if not contents:
             return None
         if not has_version and all(
-            task.content == contents.get(task.node, task.content) for task in self._running(service)
+            task.content == contents.get(task.node, task.content)
+            for task in self._running(service, or_finished=True)
         ):
             return None
         source = self._on_manager(image, image)
@@ -201,13 +217,17 @@ class Versions:
                 return ImageSource({name: content_of(details)}, size, node.name, engine=engine)
         return None
 
-    def _running(self, service: Mapping[str, Any]) -> list[_Running]:
+    def _running(self, service: Mapping[str, Any], *, or_finished: bool = False) -> list[_Running]:
         running = []
         filters = {"service": [service["ID"]], "desired-state": ["running"]}
-        for task in self._manager.get("/tasks", {"filters": filters}):
+        tasks = self._manager.get("/tasks", {"filters": filters})
+        tasks = [task for task in tasks if task["Status"]["State"] == "running"]
+        if or_finished and can_end(service["Spec"]):
+            tasks += Ends(self._manager, service).finished
+        for task in tasks:
             node = self._nodes_by_id.get(task.get("NodeID"))
             container_id = (task["Status"].get("ContainerStatus") or {}).get("ContainerID")
-            if node is None or not container_id or task["Status"]["State"] != "running":
+            if node is None or not container_id:
                 continue
             engine = self._engines[node]
             if container := engine.find(f"/containers/{segment(container_id)}/json"):
@@ -284,7 +304,7 @@ class Versions:
 
 
 def _share_builds(stack: Stack, sources: Mapping[str, ImageSource]) -> None:
-    """Give a new build to all its services. A finished migration has no task that shows its own."""
+    """Give a new build to all its services. Those without a container cannot show their own."""
     for container in map(_container, stack.services):
         if source := sources.get(full_name(container["Image"])):
             (container["Image"],) = source.images

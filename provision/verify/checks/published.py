@@ -64,6 +64,7 @@ class Service:
     Parameters:
         mode: ``replicated``, ``global``, ``replicated-job`` or ``global-job``.
         running, desired, completed: numbers of tasks. Only jobs count completed ones.
+        runs_once: its restart policy is ``none``, as that of a migration.
     """
 
     name: str
@@ -73,6 +74,7 @@ class Service:
     desired: int
     completed: int
     ports: tuple[Port, ...]
+    runs_once: bool = False
 
 
 def list_services(view: ClusterView) -> list[Service]:
@@ -193,6 +195,7 @@ def _service(
         desired=status.get("DesiredTasks", 0),
         completed=status.get("CompletedTasks", 0),
         ports=tuple(port for entry in declared for port in _ports(entry, declared, serving, ready)),
+        runs_once=(spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition") == "none",
     )
 
 

@@ -11,6 +11,7 @@ from typing import Any
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.docker.task_ends import is_server
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.programs import ask
 from provision.verify.checks.swarm import LABEL
@@ -36,7 +37,7 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
             task
             for task, was_stopped in zip(ended, stopped, strict=True)
             if task["Status"]["State"] != "complete"
-            or (task_history.is_server(spec) if was_stopped is None else was_stopped)
+            or (is_server(spec) if was_stopped is None else was_stopped)
         ]
         running += len(ended) - len(unfinished)
         if running >= desired:

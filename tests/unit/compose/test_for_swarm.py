@@ -75,3 +75,12 @@ def test_a_secret_of_a_build_stays_out_of_the_swarm():
     text = "{services: {a: {build: {secrets: [token]}}}, secrets: {token: {file: token}}}"
     project = read({"compose.yaml": text, "token": "x", "Dockerfile": ""}, build=True)
     assert (project.builds[0].secrets, project.stack.secrets) == ({"token": b"x"}, [])
+
+
+def test_only_the_mistakes_of_other_profiles_are_ignored():
+    text = (
+        "secrets: {s: {file: none}}\nservices:\n  a: {profiles: [x], env_file: none, secrets: [s]}"
+    )
+    assert read({"compose.yaml": text + "\n  b: {image: b}"}).stack.secrets == []
+    with pytest.raises(DataError, match="cannot read"):
+        read({"compose.yaml": text + "\n  b: {image: b, env_file: none}"})
