@@ -17,6 +17,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.agent.docker.convergence import STABLE_SECONDS, Watch, has_ended_tasks
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
+from provision.agent.docker.stack_parts import Parts
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import is_server
 from provision.agent.engine_api import Engine
@@ -135,6 +136,10 @@ def deploy(
             raise
         if not options.detach:
             history.record([spec["Name"] for spec in stack.services], stack.dependencies)
+            parts = Parts(engine, stack.name, progress, check=False, seconds=0)
+            parts.look("secrets", [*stack.secrets])
+            parts.look("configs", [*stack.configs])
+            parts.remove_old()  # The oldest release may have been the last one to use them.
             _note_running_jobs(stack, history, progress)
         elif history.is_settled and not result["changed"]:
             history.select(history.current, is_running=True)

@@ -22,7 +22,7 @@ services:
     tmpfs: /run:size=2m
     env_file: [.env, {path: local.env, required: false}]
     labels: {a: "1", b: "2"}
-    develop: {watch: []}
+    develop: {watch: [{action: sync, path: ., target: /app}]}
     depends_on: {migrate: {condition: service_completed_successfully}}
   proxy: {image: proxy, restart: always, depends_on: [web]}
   tools: {extends: proxy, profiles: [tools], restart: "no"}

@@ -149,6 +149,16 @@ def test_a_rollback_after_two_failures_returns_to_what_worked(app):
     )
 
 
+def test_the_oldest_release_leaves_with_its_secret(app):
+    for version in range(6):
+        web = {"image": IMAGE, "secrets": ["key"], "deploy": {"replicas": 0}}
+        file = {"services": {"web": web}, "secrets": {"key": {"content": f"v{version}"}}}
+        (app.lab.folder / "compose.yaml").write_text(json.dumps(file))
+        assert ("Removed secret" in app.run("stack")) == (version == 5)
+    assert [row["release"] for row in json.loads(app.run("releases", "--json"))] == [2, 3, 4, 5, 6]
+    app.run("stack", "--exit-on-change")
+
+
 def test_a_second_deployment_is_refused_while_the_first_one_runs(app):
     file = app.lab.folder / "compose.yaml"
     file.write_text(file.read_text().replace('"true"', '"busybox sleep 20"'))
@@ -180,7 +190,23 @@ def test_a_good_version_deploys_after_any_history(lab):
         def begin(self, shape):
             self.deploy_good(shape)
 
-        @rule(shape=SHAPES)
+        # Hypothesis leaves out some rules in each run, and there are only few runs.
+        @rule(
+            actions=st.permutations(["good", "bad", "kill", "roll back"]),
+            shape=SHAPES,
+            fault=st.sampled_from(FAULTS),
+            moment=st.sampled_from(["_web:", "ed service", "Created"]),
+            kills_bad=st.booleans(),
+        )
+        def act(self, actions, shape, fault, moment, kills_bad):
+            for action in actions:
+                {
+                    "good": lambda: self.deploy_good(shape),
+                    "bad": lambda: self.deploy_bad(shape, fault),
+                    "kill": lambda: self.kill(shape, fault * kills_bad, moment),
+                    "roll back": self.roll_back,
+                }[action]()
+
         def deploy_good(self, shape):
             self.app.write(**shape)
             self.app.run("stack", "--timeout=120")
@@ -188,7 +214,6 @@ def test_a_good_version_deploys_after_any_history(lab):
             assert "nothing to change" in self.app.run("stack", "--exit-on-change")
             self.good, self.is_settled = [*self.good, self.app.version], True
 
-        @rule(shape=SHAPES, fault=st.sampled_from(FAULTS))
         def deploy_bad(self, shape, fault):
             self.app.write(fault, **shape)
             assert "did not converge" not in self.app.run("stack", "--timeout=120", expect=2)
@@ -196,11 +221,6 @@ def test_a_good_version_deploys_after_any_history(lab):
                 self.app.assert_serves(self.good[-1])
             self.is_settled = False
 
-        @rule(
-            shape=SHAPES,
-            fault=st.sampled_from(["", *FAULTS]),
-            moment=st.sampled_from(["Created", "ed service", "_web:"]),
-        )
         def kill(self, shape, fault, moment):
             self.app.write(fault, **shape)
             with self.app.start(moment) as process:
@@ -208,7 +228,6 @@ def test_a_good_version_deploys_after_any_history(lab):
             print("killed", shape, fault, moment)
             self.is_settled = False
 
-        @rule()
         def roll_back(self):
             is_refused = self.is_settled and len(self.good) == 1
             self.app.run("rollback", "--timeout=120", expect=2 if is_refused else 0)
@@ -224,12 +243,12 @@ def test_a_good_version_deploys_after_any_history(lab):
             finally:
                 self.app.run("rm", "--yes")
 
-    examples = 4 * int(os.environ.get("DIFFERENTIAL_SCALE", "1"))
+    examples = 3 * int(os.environ.get("DIFFERENTIAL_SCALE", "1"))
     run_state_machine_as_test(
         Deployments,
         settings=settings(
             max_examples=examples,
-            stateful_step_count=8,
+            stateful_step_count=3,
             deadline=None,
             phases=[Phase.generate],
             suppress_health_check=list(HealthCheck),
