@@ -19,6 +19,7 @@ testinfra_hosts = AnsibleRunner(os.environ["MOLECULE_INVENTORY_FILE"]).get_hosts
 def test_steps(host):
     assert host.file("/etc/steps").content_string.split() == ["prepare", "converge", "side_effect"]
     assert "permitrootlogin no" in host.check_output("/usr/sbin/sshd -T")
+    assert not host.file("/proc/net/if_inet6").exists or "::1" in host.check_output("ip a s lo")
 
 def test_only_web(host):
     assert host.ansible.get_variables()["ssh_port"] == 2222
