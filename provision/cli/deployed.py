@@ -149,6 +149,7 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
 @click.command("exec", context_settings={"allow_interspersed_args": False})
 @click.option("--node", metavar="NODE", help="Use the task on this node. [default: the first task]")
 @click.option("-u", "--user", metavar="USER", help="Run the command as this user.")
+@click.option("-i", "-t", is_flag=True, hidden=True, expose_value=False, help="As in docker exec.")
 @common_options
 @click.argument("service")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED, metavar="[COMMAND]...")

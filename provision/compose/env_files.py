@@ -63,8 +63,8 @@ def read_env_files(
             ]:
                 warning = (
                     f"env_file {path} keeps the quotes, comments and dollar signs in "
-                    f"{', '.join(names)}, unlike `docker compose` and ${{{names[0]}}}; add "
-                    f"{_SETTING} to read it as they do, or `literal` to keep a password in use"
+                    f"{', '.join(names)}, which `docker compose` would interpret; add "
+                    f"{_SETTING} to read it that way, or `literal` to keep a password in use"
                 )
                 warnings += [] if warning in warnings else [warning]
     return values

@@ -53,7 +53,8 @@ def roll_back(
             progress(f"note: {job} does not run again, and its work stays; --run-jobs runs it")
         specs = [spec for service, spec in release.services.items() if service not in skipped]
         stack = _stack(name, specs, release)
-        Versions(cluster, options, progress, progress).restore(stack)
+        versions = Versions(cluster, options, progress, progress)
+        versions.restore(stack)
         # These go first, because they may hold a port or a volume that the release needs.
         surplus = [
             s for s in live if s in outdated or s not in (*release.services, *release.others)
@@ -66,6 +67,7 @@ def roll_back(
         )
         if not options.check:
             history.select(release, is_running=False)
+            versions.make_current(release.services.values())
         for service in sorted(surplus):
             if not options.check:
                 remove(engine, "services", service)
@@ -172,7 +174,10 @@ def _remove_build(engine: Engine, tag: str, stack: str, *, check: bool) -> bool:
     holders = [
         c for c in engine.get("/containers/json", {"all": True}) if _short(c["Image"]) == tag
     ]
-    if any(c["State"] != "exited" or c["Labels"].get(STACK_LABEL) != stack for c in holders):
+    if any(
+        c["State"] not in ("exited", "created") or c["Labels"].get(STACK_LABEL) != stack
+        for c in holders
+    ):
         return False
     try:
         for path in (

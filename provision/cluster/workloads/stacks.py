@@ -10,10 +10,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from provision import grouping
-from provision.access.homes import Homes, constraints, replicas
+from provision.access.homes import Homes, replicas
 from provision.access.swarm import node_name
-from provision.access.view import ClusterView, Finding, NoAnswer
+from provision.access.view import ClusterView, Finding
 from provision.agent.docker.convergence import STABLE_SECONDS, Watch, has_ended_tasks
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.stack import StackChange
@@ -26,10 +25,9 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.operation import convert_no_answer
-from provision.cluster.survey.answers import meets
 from provision.cluster.survey.network_check import overlay_mtu
-from provision.cluster.survey.preflight import lacking_features
 from provision.cluster.swarm.aftercare import start_stopped
+from provision.cluster.workloads.fitting import fit
 from provision.cluster.workloads.housing import Housing, needs_home
 from provision.cluster.workloads.mounted_files import binds, with_mounted_files
 from provision.cluster.workloads.releases import History
@@ -111,14 +109,13 @@ def deploy(
     with mistakes.collect():
         check_stack(stack, objects)
     with mistakes.collect(), SessionPool() as sessions, engine_errors():
-        nodes = engine.get("/nodes")
+        view = ready_view(cluster, engine, sessions)
+        stack = fit(stack, view, engine.get("/nodes"), lambda text: progress(f"warning: {text}"))
         if stack.sections and any(map(binds, stack.services)):
-            view = ready_view(cluster, engine, sessions)
             stack = with_mounted_files(
                 stack, view, Homes.read(view, engine), progress, is_strict=not options.detach
             )
     mistakes.raise_all()
-    stack = _with_possible_order(stack, nodes, progress)
     if options.check:
         return apply(cluster, stack, options, progress)
     with engine_errors():
@@ -170,28 +167,6 @@ def _record_working_stack(cluster: Cluster, engine: Engine, history: History, na
             history.record([row["Spec"]["Name"] for row in rows], {})
 
 
-def _with_possible_order(
-    stack: Stack, nodes: Sequence[Mapping[str, Any]], progress: Callable[[str], None]
-) -> Stack:
-    """Replace start-first where the new task would wait forever for the old one's port."""
-    services = copy.deepcopy(stack.services)
-    active = [row for row in nodes if row["Spec"]["Availability"] == "active"]
-    for spec in services:
-        ports, count = spec["EndpointSpec"].get("Ports", ()), replicas(spec)
-        is_exclusive = any(p["PublishMode"] == "host" and p.get("PublishedPort") for p in ports)
-        places = sum(all(meets(row, text) for text in constraints(spec)) for row in active)
-        for key in ("UpdateConfig", "RollbackConfig") if is_exclusive else ():
-            if spec.get(key, {}).get("Order") == "start-first" and (
-                count is None or count >= places
-            ):
-                spec[key]["Order"] = "stop-first"
-                progress(
-                    f"warning: service {spec['Name']} uses stop-first instead of start-first, "
-                    "because no node has its port free for another task"
-                )
-    return replace(stack, services=services)
-
-
 def apply(
     cluster: Cluster,
     stack: Stack,
@@ -203,10 +178,7 @@ def apply(
     """Do what ``deploy`` does, without its checks of the files, and without recording a release."""
     engine = manager_of(cluster)[1]
     stack, waiting, is_housed = house(cluster, engine, stack, progress, check=options.check)
-    for warning in (
-        *_routing_mesh_warnings(cluster, engine, stack),
-        *(waiting if options.check or options.detach else ()),
-    ):
+    for warning in waiting if options.check or options.detach else ():
         progress(f"warning: {warning}")
     awaited = {
         f"service {n}" for own in stack.dependencies.values() for n in own if own[n] != "started"
@@ -296,49 +268,6 @@ def _swarm_objects(engine: Engine) -> SwarmObjects:
             engine.get("/secrets"),
             engine.get("/configs"),
         )
-
-
-def _routing_mesh_warnings(cluster: Cluster, engine: Engine, stack: Stack) -> list[str]:
-    """Return a warning per service with ports in mode ingress, if a node's kernel lacks IPVS."""
-    ingress_ports = {
-        spec["Name"]: ports
-        for spec in stack.services
-        if (
-            ports := [
-                port
-                for port in spec["EndpointSpec"].get("Ports", ())
-                if port["PublishMode"] == "ingress"
-            ]
-        )
-    }
-    if not ingress_ports:
-        return []
-    try:
-        with SessionPool() as sessions:
-            lacking = lacking_features(ready_view(cluster, engine, sessions))
-    except NoAnswer:
-        return []  # The swarm can deploy without that node.
-    nodes = [
-        node
-        for features, names in lacking.items()
-        if any(feature.name == "IPVS" for feature in features)
-        for node in names
-    ]
-    return [
-        f"service {service} will not answer on port "
-        f"{', '.join(str(port.get('PublishedPort', port['TargetPort'])) for port in ports)}, "
-        f"because the kernel of {grouping.names(nodes)} lacks IPVS for the routing mesh; "
-        f"publish in mode host: {_in_host_mode(ports[0])}"
-        for service, ports in ingress_ports.items()
-        if nodes
-    ]
-
-
-def _in_host_mode(port: Mapping[str, Any]) -> str:
-    """Return the entry of a Compose file that publishes a port without the routing mesh."""
-    published = f", published: {port['PublishedPort']}" if "PublishedPort" in port else ""
-    protocol = "" if port["Protocol"] == "tcp" else f", protocol: {port['Protocol']}"
-    return f"{{target: {port['TargetPort']}{published}{protocol}, mode: host}}"
 
 
 def _with_mtu(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import copy
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -151,6 +151,15 @@ class Versions:
                 )
             if not self._options.check and (source := self._on_manager(version, version)):
                 self._send(source)
+
+    def make_current(self, specs: Iterable[Mapping[str, Any]]) -> None:
+        """Give builds their plain names, so that a later deployment does not find a newer one."""
+        for spec in specs:
+            version = _container(spec)["Image"]
+            image = full_name(spec["Labels"].get(IMAGE_LABEL, version))
+            for engine in self._engines.values() if is_version_of(version, image) else ():
+                if find_image(engine, version):
+                    add_name(engine, version, image)
 
     @cached_property
     def _engines(self) -> dict[str, Engine]:

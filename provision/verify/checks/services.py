@@ -11,6 +11,7 @@ from typing import Any
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import is_server
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.programs import ask
@@ -42,13 +43,17 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
         running += len(ended) - len(unfinished)
         if running >= desired:
             continue
-        name = spec["Name"]
+        name, stack = spec["Name"], (spec.get("Labels") or {}).get(STACK_LABEL)
         finding = Finding(
             f"service {name}", f"runs {running} of {desired} replicas", _reason(tasks)
         )
         if unfinished:
             finding = replace(finding, reason=_reason([dict(task) for task in unfinished]))
             yield _not_restarted(view, spec, finding, was_stopped=any(stopped))
+        elif stack and (service.get("UpdateStatus") or {}).get("State") == "paused":
+            back = repairs.provision("deploy rollback", stack, to="return to the last good release")
+            reason = f"{finding.reason}, and its update is paused"
+            yield replace(finding, reason=reason, choices=(_logs(name), back))
         else:
             listing = repairs.provision("docker service ps", name, to="see why, if this lasts")
             yield replace(finding, hint=f"run `{listing.line}`", choices=(listing,))

@@ -159,6 +159,31 @@ def test_the_oldest_release_leaves_with_its_secret(app):
     app.run("stack", "--exit-on-change")
 
 
+def test_an_ordinary_file_runs_and_a_rollback_outlasts_the_next_deployment(app):
+    web = {
+        "build": ".",
+        "image": f"127.0.0.1:1/{app.name}",
+        "ports": ["8103:80"],
+        "container_name": "front",
+        "stop_signal": "SIGKILL",
+    }
+    client = {
+        "image": IMAGE,
+        "command": "busybox wget -O- front/etc/hostname",
+        "restart": "no",
+        "depends_on": {"web": {"condition": "service_healthy"}},
+    }
+    (app.lab.folder / "compose.yaml").write_text(
+        json.dumps({"services": {"web": web, "client": client}})
+    )
+    for command, code in (("busybox httpd -f", 0), ("exit 1", 2)):
+        (app.lab.folder / "Dockerfile").write_text(f"FROM {IMAGE}\nCMD {command}")
+        app.run("stack", "--build-on-manager", expect=code)
+    app.run("rollback")
+    assert "removed 1 image" in app.run("prune")
+    app.run("stack", "--exit-on-change")
+
+
 def test_a_second_deployment_is_refused_while_the_first_one_runs(app):
     file = app.lab.folder / "compose.yaml"
     file.write_text(file.read_text().replace('"true"', '"busybox sleep 20"'))
