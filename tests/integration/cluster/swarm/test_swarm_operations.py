@@ -72,7 +72,8 @@ def test_deploy_finds_a_taken_port_and_a_missing_routing_mesh_before_it_creates_
     lab: CommandLine, tmp_path: Path
 ) -> None:
     file = tmp_path / "idle.yml"
-    file.write_text("services:\n  web: {image: none, ports: ['9001:80'], deploy: {replicas: 0}}")
+    web = "{image: none, ports: ['9001:80'], deploy: {replicas: 0, endpoint_mode: vip}}"
+    file.write_text(f"services:\n  web: {web}")
     deploy = ("deploy", "stack", "--detach", "-c", str(file))
     output = lab.run(*deploy, "first").stdout
     lacks_ipvs = "IPVS" in kernel.survey().lacking
