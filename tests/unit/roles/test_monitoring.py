@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 
@@ -162,4 +163,5 @@ def test_each_alert_has_a_summary_a_severity_and_a_test() -> None:
         file.read_text()
         for file in Path(ROOT, "tests/integration/cluster/monitoring").glob("*_test.yml")
     )
-    assert [r["alert"] for r in rules if f"alertname: {r['alert']}" not in alert_tests] == []
+    tested = re.findall(r"alertname(?:: |=\W)(\w+)", alert_tests)
+    assert [r["alert"] for r in rules if r["alert"] not in tested] == []
