@@ -20,7 +20,6 @@ _SERVICE_GUESSES = {
     "logs": "service logs SERVICE",
     "log": "service logs SERVICE",
     "scale": "service scale SERVICE=NUMBER",
-    "rollback": "service rollback SERVICE",
     "inspect": "service inspect SERVICE",
     "restart": "service update --force SERVICE",
 }
@@ -37,6 +36,8 @@ DOCKER_GUESSES = {
 
 def _docker_hint(ctx: click.Context, name: str) -> str | None:
     guess = f"{ctx.info_name} {name}" if ctx.parent else name
+    if guess == "rollback":
+        return "run `provision deploy rollback STACK`"
     return f"run `provision docker {DOCKER_GUESSES[guess]}`" if guess in DOCKER_GUESSES else None
 
 

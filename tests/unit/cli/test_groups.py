@@ -71,3 +71,8 @@ def test_a_misspelled_command_gets_a_suggestion() -> None:
 def test_a_guessed_command_names_the_docker_command(guess, capsys):
     assert run([*guess.split(), "shop_web"]) == UsageError.exit_code
     assert f"hint: run `provision docker {DOCKER_GUESSES[guess]}`" in capsys.readouterr().err
+
+
+def test_a_guessed_rollback_leads_to_that_of_stacks(capsys):
+    assert run(["rollback", "shop"]) == UsageError.exit_code
+    assert "provision deploy rollback STACK" in capsys.readouterr().err
