@@ -54,6 +54,10 @@ class Location:
         assert match is not None
         return cls(match[1], int(match[2] or 0), int(match[3] or 0))
 
+    def hide(self, text: str) -> str:
+        """Return a message about this place as it may be shown. Subclasses remove secrets."""
+        return text
+
     def excerpt(self, context: int = 1) -> str:
         """Return the lines around the place, with a caret below the column.
 
@@ -91,6 +95,12 @@ class ProvisionError(Exception):
     host: str | None = field(default=None, kw_only=True)
 
     exit_code = 1
+
+    def __post_init__(self) -> None:
+        if isinstance(self.at, Location):
+            self.message = self.at.hide(self.message)
+            self.hint = self.hint and self.at.hide(self.hint)
+            self.args = (self.message,)
 
     def __str__(self) -> str:
         return self.message

@@ -192,7 +192,7 @@ def _check_pool(pool: Section) -> None:
         except ValueError:
             is_valid = False
         if not is_valid:
-            raise pool.invalid(key, f"{expected} in {subnet}", f"correct or remove {key}")
+            raise pool.invalid(key, f"{expected} in {text}", f"correct or remove {key}")
 
 
 def _check_stored(stack: Stack, kind: str, rows: Rows) -> None:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.dotenv import parse_dotenv
 from provision.compose.interpolation import Variables
 from provision.compose.long_form import ORIGINS, LongForm
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
-from provision.compose.sources import Source
+from provision.compose.sources import Source, places_of
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, Replacement, parse_compose
 from provision.text_files import decode
@@ -22,6 +24,7 @@ PARTS = ("services", "networks", "volumes", "secrets", "configs")
 _REPLACED_LISTS = frozenset({"command", "entrypoint", "test"})
 # Two entries of these lists are the same if this key has the same value.
 _IDENTITY_KEYS = {"volumes": "target", "secrets": "source", "configs": "source"}
+_PART_KEY = re.compile(rf"""\b({"|".join(PARTS)}|include)["']?\s*:""")
 
 _Keys = tuple[str, ...]
 
@@ -34,11 +37,13 @@ class Document:
         parts: ``services``, ``networks`` and so on.
         warnings: messages about unset variables and ignored keys.
         at: the last file.
+        confidential: the values and files that others must not see.
     """
 
     parts: Mapping[str, Section]
     warnings: list[str]
     at: Location | None = None
+    confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
 
 
 def read_document(
@@ -57,11 +62,13 @@ def read_document(
     Raises:
         DataError: a file is not YAML or not a compose file, or a required variable is not set.
     """
-    reader = _Reader(variables, ignored_keys, mistakes or Mistakes(stops=True), [])
+    confidential = Confidential(sources[0].folder if sources else "")
+    reader = _Reader(variables, ignored_keys, mistakes or Mistakes(stops=True), [], confidential)
     merged = reader.read(sources)
     at = Location(sources[-1].name) if sources else Location("compose")
-    parts = {part: Section(merged[part], part, at) for part in PARTS}
-    return Document(parts, reader.warnings, at if sources else None)
+    parts = {part: Section(merged[part], part, GuardedLocation(at, confidential)) for part in PARTS}
+    warnings = [confidential.hide(warning, parts=True) for warning in reader.warnings]
+    return Document(parts, warnings, at if sources else None, confidential)
 
 
 @dataclass
@@ -72,6 +79,7 @@ class _Reader:
     ignored_keys: Sequence[str]
     mistakes: Mistakes
     warnings: list[str]
+    confidential: Confidential
     env_reading: str | None = None
     chain: tuple[str, ...] = ()
 
@@ -94,11 +102,32 @@ class _Reader:
 
     def _parse(self, source: Source) -> tuple[Section, list[_Keys]]:
         start, data = Location(source.name), source.content
-        if isinstance(data, str):
-            data = parse_compose(data, source.name)
+        is_quotable = _is_quotable(str(data))
         replaced: list[_Keys] = []
-        data = _without_tags(data, (), replaced)
-        data = Variables(self.variables, self.warnings, self.mistakes).fill(data, start)
+        try:
+            if isinstance(data, str):
+                data = parse_compose(data, source.name)
+            data = _without_tags(data, (), replaced)
+        except DataError as error:
+            error.at = GuardedLocation(error.at or start, is_quotable=is_quotable)
+            raise
+        if not self.chain:
+            self.confidential.add_public(source.name)
+        if any(
+            not re.fullmatch(r"\$\{?\w+\}?", str(text))
+            for text in _settings(data, "secrets", "content")
+        ):
+            self.confidential.files.add(source.name)
+        data = Variables(
+            self.variables, self.warnings, self.mistakes, self.confidential, is_quotable=is_quotable
+        ).fill(data, start)
+        # This includes the files that a profile, a later file or a mistake keeps from being read.
+        for entry in (
+            *_settings(data, "secrets", "file"),
+            *_settings(data, "services", "env_file"),
+        ):
+            path = entry.get("path") if isinstance(entry, dict) else entry
+            self.confidential.files.update(places_of(source, str(path)))
         file = Section(data, source.name, start)
         if not file:
             raise DataError("this compose file is empty", at=start)
@@ -111,7 +140,7 @@ class _Reader:
         return file, replaced
 
     def _expand(self, part: str, data: Any, source: Source) -> Any:
-        long_form = LongForm(self.variables, self.warnings, self.mistakes)
+        long_form = LongForm(self.variables, self.warnings, self.mistakes, self.confidential)
         long_form.env_reading = self.env_reading
         entries = long_form.expand(part, data, source)
         for service in (entries or {}).values() if self.chain and part == "services" else ():
@@ -152,6 +181,7 @@ class _Reader:
             env_files = env_files or [_beside(source, f"{folder}.env", at)]
         values: dict[str, str] = {}
         for file in env_files:
+            self.confidential.files.add(file.name)
             values |= parse_dotenv(file.content, file.name, self.variables, self.warnings)
         reader = replace(self._enter(sources[0].name, at), variables={**values, **self.variables})
         merged = reader.read([replace(included, folder=folder) for included in sources])
@@ -169,7 +199,28 @@ class _Reader:
 def _beside(source: Source, path: str, at: Location) -> Source:
     path = posixpath.normpath(posixpath.join(source.folder, path))
     folder = posixpath.join(posixpath.dirname(path), "")
-    return Source(decode(source.read(path, at), path), path, folder, source.read, home=source.home)
+    content = source.read(path, at)
+    try:
+        return Source(decode(content, path), path, folder, source.read, home=source.home)
+    except DataError as error:
+        error.at = GuardedLocation(error.at or at)
+        raise
+
+
+def _is_quotable(text: str) -> bool:
+    """Return whether text looks like a Compose file without the content of a secret."""
+    parts = _PART_KEY.findall(text)
+    return bool(parts) and not ("secrets" in parts and re.search(r"\bcontent\b", text))
+
+
+def _settings(data: Any, part: str, key: str) -> list[Any]:
+    """Return a key's values in all entries of a part, from a file that may be invalid."""
+    entries = data.get(part) if isinstance(data, dict) else None
+    values = []
+    for entry in entries.values() if isinstance(entries, dict) else ():
+        if isinstance(entry, dict) and (value := entry.get(key)):
+            values += value if isinstance(value, list) else [value]
+    return values
 
 
 def _without_tags(data: Any, keys: _Keys, replaced: list[_Keys]) -> Any:

@@ -13,8 +13,8 @@ from provision.compose.interpolation import Variables
 from provision.errors import DataError, Location
 
 _BLANK_LINES = re.compile(r"(?:\s+|#[^\n]*)*")
-_ASSIGNMENT = re.compile(
-    r"""(?:export[ \t]+)?(?P<name>[\w.-]+)[ \t]*
+ASSIGNMENT = re.compile(
+    r"""(?:export[ \t]+)?(?P<name>[\w.\[\]-]+)[ \t]*
     (?:[=:](?:
         [ \t]*'(?P<single>(?:\\'|[^'])*)'
         | [ \t]*"(?P<double>(?:\\.|[^"\\])*)"
@@ -51,7 +51,7 @@ def parse_dotenv(
         if position == len(text):
             return values
         at = Location(name, text.count("\n", 0, position) + 1, 1)
-        line = _ASSIGNMENT.match(text, position)
+        line = ASSIGNMENT.match(text, position)
         if line is None:
             # An error with a location would show the line, which may contain a password.
             raise DataError(
@@ -59,14 +59,23 @@ def parse_dotenv(
                 hint="write NAME=value, close its quotes, or put # in front of a comment",
             )
         position = line.end()
-        if line["single"] is not None:
-            values[line["name"]] = line["single"].replace("\\'", "'")
-        elif line["double"] is not None:
-            value = re.sub(r"\\(.)", lambda pair: _ESCAPES.get(pair[1], pair[0]), line["double"])
-            values[line["name"]] = _expand(line["name"], value, known, at, warnings)
-        elif line["bare"] is not None:
-            value = re.split(r"[ \t]#", line["bare"])[0].strip()
-            values[line["name"]] = _expand(line["name"], value, known, at, warnings)
+        if (value := assigned_value(line, known, at, warnings)) is not None:
+            values[line["name"]] = value
+
+
+def assigned_value(
+    line: re.Match[str], known: Mapping[str, str], at: Location, warnings: list[str]
+) -> str | None:
+    """Return the value in a match of ASSIGNMENT, or None for a plain name. Raises DataError."""
+    if line["single"] is not None:
+        return line["single"].replace("\\'", "'")
+    if line["double"] is not None:
+        value = re.sub(r"\\(.)", lambda pair: _ESCAPES.get(pair[1], pair[0]), line["double"])
+    elif line["bare"] is not None:
+        value = re.split(r"[ \t]#", line["bare"])[0].strip()
+    else:
+        return None
+    return _expand(line["name"], value, known, at, warnings)
 
 
 def _expand(

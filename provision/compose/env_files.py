@@ -1,7 +1,8 @@
 """Read a service's ``env_file``, which `docker stack` and `docker compose` read differently.
 
 The reading of `docker stack` is the default, because a database may already have a password that
-includes its quotes.
+includes its quotes. Only the assignments that it refuses are read as by `docker compose`, so a new
+line never changes the meaning of the others.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 
-from provision.compose.dotenv import parse_dotenv
+from provision.compose.confidential import GuardedLocation
+from provision.compose.dotenv import ASSIGNMENT, assigned_value, parse_dotenv
 from provision.compose.section import Section
 from provision.compose.sources import Source, read_file
 from provision.errors import DataError, Location
@@ -40,7 +42,10 @@ def read_env_files(
         if not (path := entry.text("path")):
             raise entry.invalid("path", "the name of a file")
         try:
-            content = read_file(source, path, at, warnings).decode()
+            # The plain location keeps the reason intact for the comparison below.
+            content = read_file(
+                source, path, Location(at.file, at.line, at.column), warnings
+            ).decode()
         except UnicodeDecodeError:
             raise DataError(f"{path} is not UTF-8", at=at) from None
         except DataError as error:
@@ -48,14 +53,14 @@ def read_env_files(
                 "No such file|not found", error.message
             ):
                 continue
-            raise
+            raise DataError(error.message, at=at, hint=error.hint) from None
         mode = entry.choice("format", ("raw",)) or reading
         if mode == "compose":
             inherited = re.findall(r"(?m)^(\w+)\s*$", content)
             values |= {name: variables[name] for name in inherited if name in variables}
             values |= parse_dotenv(content, path, {**values, **variables}, warnings)
             continue
-        values |= (literal := _literally(content, path, variables))
+        values |= (literal := _literally(content, path, variables, warnings, is_raw=mode == "raw"))
         with suppress(DataError):
             parsed = {} if mode else parse_dotenv(content, path, variables, [])
             if names := [
@@ -70,19 +75,37 @@ def read_env_files(
     return values
 
 
-def _literally(content: str, name: str, variables: Mapping[str, str]) -> dict[str, str]:
+def _literally(
+    content: str, name: str, variables: Mapping[str, str], warnings: list[str], *, is_raw: bool
+) -> dict[str, str]:
     """Parse ``KEY=value`` lines. A name without ``=`` is looked up in the variables."""
     values: dict[str, str] = {}
-    for number, line in enumerate(content.lstrip("\ufeff").split("\n"), 1):
-        text = re.sub(r"^export[ \t]+(?=\w)", "", line.strip())
-        if not text or text.startswith("#"):
+    content, end = content.lstrip("\ufeff").replace("\r\n", "\n"), 0
+    for number, line in enumerate(re.finditer(r"(?m)^[^\S\n]*(.*)", content), 1):
+        if line.start() < end:
             continue
-        key, separator, value = text.partition("=")
-        if not key or any(character.isspace() for character in key):
+        at = GuardedLocation(Location(name, number, 1))
+        assignment = None if is_raw else ASSIGNMENT.match(content, line.start(1))
+        if assignment and not all(map(_split, assignment[0].split("\n"))):
+            key, end = assignment["name"], assignment.end()
+            value = assigned_value(assignment, {**values, **variables}, at, warnings)
+        elif pair := _split(line[1]):
+            key, value = pair
+        else:
             raise DataError(
-                f"'{key}' is not the name of a variable", at=Location(name, number, 1),
-                hint="write KEY=value, or # in front of a comment",
-            )  # fmt: skip
-        if separator or key in variables:
-            values[key] = value if separator else str(variables[key])
+                f"line {number} of {name} does not define a variable",
+                at=at,
+                hint="write KEY=value, quote a value of several lines, or start a comment with #",
+            )
+        if key and (value is not None or key in variables):
+            values[key] = str(variables[key]) if value is None else value
     return values
+
+
+def _split(line: str) -> tuple[str, str | None] | None:
+    """Return a line's name and value, or None if it is invalid. A comment has an empty name."""
+    text = re.sub(r"^export[ \t]+(?=\w)", "", line.strip())
+    if not text or text.startswith("#"):
+        return "", None
+    key, separator, value = text.partition("=")
+    return (key, value if separator else None) if re.fullmatch(r"\S+", key) else None

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
+from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.mistakes import Mistakes
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, LocatedStr, location_of
@@ -24,11 +26,24 @@ class Variables:
     Parameters:
         values: maps variable names to their values.
         warnings: receives one warning per variable that has neither a value nor a default.
+        confidential: receives the values that ``fill`` inserts.
+        is_quotable: errors may show lines of the file.
     """
 
     def __init__(
-        self, values: Mapping[str, str], warnings: list[str], mistakes: Mistakes | None = None
+        self,
+        values: Mapping[str, str],
+        warnings: list[str],
+        mistakes: Mistakes | None = None,
+        confidential: Confidential | None = None,
+        *,
+        is_quotable: bool = False,
     ) -> None:
+        self._confidential = confidential or Confidential()
+        self._guard = partial(
+            GuardedLocation, confidential=self._confidential, is_quotable=is_quotable
+        )
+        self._inserted: dict[str, str] = {}
         self._mistakes = mistakes or Mistakes(stops=True)
         self._values = values
         self._warnings = warnings
@@ -39,24 +54,29 @@ class Variables:
         Raises:
             DataError: the syntax of a variable is wrong, or a required variable is not set.
         """
+        location = location_of(data) or at
         if isinstance(data, dict):
             filled = LocatedDict()
-            filled.at = location_of(data) or at
-            filled.key_at = dict(getattr(data, "key_at", {}))
+            filled.at = self._guard(location)
+            filled.key_at = {k: self._guard(v) for k, v in getattr(data, "key_at", {}).items()}
             for key, value in data.items():
+                self._confidential.add_public(str(key))
                 filled[key] = self.fill(value, filled.key_at.get(key, at))
             return filled
         if isinstance(data, list):
             items = LocatedList(self.fill(value, at) for value in data)
-            items.at = location_of(data) or at
+            items.at = self._guard(location)
             return items
-        if isinstance(data, str) and "$" in data:
-            location = location_of(data) or at
-            text = "1"  # It fits most settings, so a mistake causes no others.
-            with self._mistakes.collect():
-                text = self.text(data, location)
-            return LocatedStr(text, location, unsafe=True)
-        return data
+        if not isinstance(data, str):
+            return data
+        text, self._inserted = "1", {}  # It fits most settings, so a mistake causes no others.
+        with self._mistakes.collect():
+            text = self.text(data, self._guard(location))
+        self._confidential.add_public(data)
+        if not self._inserted:
+            return LocatedStr(text, self._guard(location), unsafe=True)
+        self._confidential.add_setting(text, self._inserted)
+        return LocatedStr(text, self._guard(location, written=data, filled=text), unsafe=True)
 
     def text(self, text: str, at: Location) -> str:
         """Return a string with its variables replaced. Raises the same errors as ``fill``."""
@@ -77,32 +97,32 @@ class Variables:
         if text[start : start + 1] == "{":
             end = _closing_brace(text, start)
             if end is None:
-                raise _syntax_error(text, at)
+                raise _syntax_error(at)
             return self._expand_braces(text[start + 1 : end], at), end + 1
         name = _NAME.match(text, start)
         if name is None:
-            raise _syntax_error(text, at)
+            raise _syntax_error(at)
         return self._value(name[0]), name.end()
 
     def _expand_braces(self, inner: str, at: Location) -> str:
         name = _NAME.match(inner)
         if name is None:
-            raise _syntax_error("${" + inner + "}", at)
+            raise _syntax_error(at)
         rest = inner[name.end() :]
         if not rest:
             return self._value(name[0])
         operator = next((prefix for prefix in _OPERATORS if rest.startswith(prefix)), None)
         if operator is None:
-            raise _syntax_error("${" + inner + "}", at)
+            raise _syntax_error(at)
         word = rest[len(operator) :]
         value = self._values.get(name[0])
         is_set = bool(value) if operator.startswith(":") else value is not None
         if operator.endswith("+"):
             return self.text(word, at) if is_set else ""
         if is_set:
-            return str(value)
+            return self._value(name[0])
         if operator.endswith("?"):
-            reason = self._default(name[0], word, at) or "it has no value"
+            reason = word or "it has no value"
             raise DataError(f"the variable {name[0]} is required: {reason}", at=at)
         return self._default(name[0], word, at)
 
@@ -125,7 +145,10 @@ class Variables:
 
     def _value(self, name: str) -> str:
         if name in self._values:
-            return str(self._values[name])
+            if value := str(self._values[name]):
+                self._inserted[name] = value
+                self._confidential.add_value(value, name)
+            return value
         self._warn(f"the variable {name} has no value and is replaced with an empty string")
         return ""
 
@@ -148,9 +171,11 @@ def _closing_brace(text: str, start: int) -> int | None:
     return None if first < 0 or "${" in text[start:first] else first
 
 
-def _syntax_error(text: str, at: Location) -> DataError:
+def _syntax_error(at: Location) -> DataError:
+    # The value may be the content of a secret.
+    subject = f"the value in line {at.line}" if at.line else "a value"
     return DataError(
-        f"'{text}' contains a $ that does not start a variable",
+        f"{subject} contains a $ that does not start a variable",
         at=at,
         hint="write ${NAME} or ${NAME:-default}, or $$ for a dollar sign",
     )

@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+from provision.compose.confidential import Confidential
 from provision.compose.env_files import read_env_files
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section, text_of
@@ -48,6 +49,7 @@ class LongForm:
     Parameters:
         variables: supplies the values of ``environment`` entries that have only a name.
         warnings: receives warnings about ambiguous paths.
+        confidential: receives the values of env files and secrets.
     """
 
     def __init__(
@@ -55,7 +57,9 @@ class LongForm:
         variables: Mapping[str, str],
         warnings: list[str] | None = None,
         mistakes: Mistakes | None = None,
+        confidential: Confidential | None = None,
     ) -> None:
+        self._confidential = confidential or Confidential()
         self.env_reading: str | None = None
         self._mistakes = mistakes or Mistakes(stops=True)
         self._variables = variables
@@ -76,6 +80,8 @@ class LongForm:
                 expanded[name] = {CONTENT_KEY: b"invalid"}
                 with self._mistakes.collect(f"{part}/{name}"):
                     expanded[name] = self._with_content(section, _copy(entries.raw(name)), source)
+                    if part == "secrets" and (content := expanded[name].get(CONTENT_KEY)):
+                        self._confidential.add_value(content.decode(errors="replace"))
             elif "labels" in section:
                 expanded[name] = _copy(entries.raw(name))
                 expanded[name]["labels"] = _located(
@@ -139,13 +145,16 @@ class LongForm:
         values: dict[str, str | None] = dict(
             read_env_files(section, source, self._variables, self.env_reading, self._warnings)
         )
-        values.update(section.pairs("environment"))
+        values.update(written := section.pairs("environment"))
         environment = {
             name: self._variables.get(name) if value is None else value
             for name, value in values.items()
         }
         # A name without a value stays unset in the container if it is unset here.
         defined = {name: value for name, value in environment.items() if value is not None}
+        for name, value in defined.items():
+            if written.get(name) is None:
+                self._confidential.add_value(str(value), name)
         return _located(defined, section.location("environment"))
 
     def _with_content(self, section: Section, entry: LocatedDict, source: Source) -> LocatedDict:

@@ -38,7 +38,9 @@ class Section:
         if data is None:
             data = {}
         if not isinstance(data, dict):
-            raise DataError(f"{name} is {_describe(data)}, not a mapping", at=self.at)
+            # A single value may be a secret, or an env file that was passed as a Compose file.
+            kind = "a list" if isinstance(data, list) else "a single value"
+            raise DataError(f"{name} is {kind}, not a mapping", at=self.at)
         self._data = {str(key): value for key, value in data.items()}
         key_at: Mapping[Any, Location] = getattr(data, "key_at", {})
         self._key_at = {str(key): place for key, place in key_at.items()}

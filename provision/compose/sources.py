@@ -43,10 +43,14 @@ def in_first_folder(sources: Sequence[Source]) -> list[Source]:
     return [replace(source, folder=first, own_folder=source.folder or None) for source in sources]
 
 
+def places_of(source: Source, path: str) -> tuple[str, str]:
+    """Return what a path means from the first file's folder, and from that of its own file."""
+    return _absolute(path, source.folder), _absolute(path, source.own_folder or source.folder)
+
+
 def read_file(source: Source, path: str, at: Location, warnings: list[str]) -> bytes:
     """Return the content of a file that a compose file refers to. Raises DataError."""
-    absolute = _absolute(path, source.folder)
-    beside = _absolute(path, source.own_folder or source.folder)
+    absolute, beside = places_of(source, path)
     if beside == absolute:
         return source.read(absolute, at)
     try:
@@ -80,8 +84,8 @@ def bind_source(source: Source, path: str, at: Location, variables: Mapping[str,
 
 def earlier_bind_source(source: Source, path: str) -> str | None:
     """Return the folder that earlier releases mounted for a path, if that was another one."""
-    beside = _absolute(path, source.own_folder or source.folder)
-    return None if beside == _absolute(path, source.folder) else beside
+    absolute, beside = places_of(source, path)
+    return None if beside == absolute else beside
 
 
 def _absolute(path: str, folder: str) -> str:

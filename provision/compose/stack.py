@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.compose.confidential import Confidential
 from provision.compose.document import Document, read_document
 from provision.compose.mistakes import Mistakes
 from provision.compose.names import PREDEFINED_NETWORKS, Names, external_name
@@ -31,6 +32,7 @@ class Stack:
             is empty for a stack that does not come from files.
         dependencies: maps a service to the others that come before it, each with its condition:
             ``started``, ``healthy`` or ``completed``.
+        confidential: the values and files that others must not see.
     """
 
     name: str
@@ -43,6 +45,7 @@ class Stack:
         default_factory=dict, repr=False, compare=False
     )
     dependencies: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""
@@ -84,6 +87,7 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
     parts, warnings = document.parts, document.warnings
     if not parts["services"]:
         raise DataError("this compose file has no services", at=document.at)
+    document.confidential.add_public(name)
     names = Names(name, parts)
     mistakes, networks = mistakes or Mistakes(stops=True), []
     services: list[dict[str, Any]] = []
@@ -112,6 +116,7 @@ def stack_of(name: str, document: Document, mistakes: Mistakes | None = None) ->
         services,
         warnings,
         sections,
+        confidential=document.confidential,
     )
 
 

@@ -22,7 +22,7 @@ _ONLY_DOCKER_REFUSES = {
     r"Does not match format 'duration'": r"'1d'",
     r"test and disable|has a test and is disabled": r"\['NONE'\]",
     r"(ports|volumes) array items\S+ must be unique": r"('target': [^,}]+)[^\]]+\1",
-    r"contains whitespaces": r"A (\\r)?\\n",
+    r"contains whitespaces": r"A (=|(\\r)?\\n)|export A",
 }
 """Docker's message, and what the files contain if provision accepts them."""
 _KEYS = {
@@ -297,8 +297,9 @@ IN_FILES = (
     Difference(
         "Compose: accepted input",
         "provision accepts what has one evident meaning: `true` or a date without quotes as a "
-        "variable or label, `1d`, a repeated entry, a wrong value that a later file replaces, and "
-        "newer keys such as `content` of a config. Docker refuses these.",
+        "variable or label, `1d`, a repeated entry, a wrong value that a later file replaces, "
+        "`A = 1` in an `env_file`, and newer keys such as `content` of a config. "
+        "Docker refuses these.",
         Files(({"environment": {"A": Plain("true")}},)),
         _accepts_more,
     ),
