@@ -20,8 +20,10 @@ from typing import Any, NoReturn
 
 from provision.access import homes
 from provision.access.view import ClusterView, Node
-from provision.agent.docker.stack_parts import VERSION_LABEL
+from provision.agent.docker.stack_parts import VERSION_LABEL, stack_objects
 from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.agent.engine_api import Engine
+from provision.compose.confidential import Confidential
 from provision.compose.long_form import PROJECT_KEY
 from provision.compose.mistakes import Mistakes
 from provision.compose.stack import Stack
@@ -30,7 +32,7 @@ from provision.errors import DataError, ProvisionError
 MAX_FILES, MAX_FILE_KIB, MAX_KIB = 100, 500, 2048
 """The limits of one mount. Every manager keeps all configs in memory."""
 
-_SKIPPED = (".git", ".gitkeep", ".gitignore", ".keep", ".DS_Store", "__pycache__")
+_SKIPPED = (".provision", ".git", ".gitkeep", ".gitignore", ".keep", ".DS_Store", "__pycache__")
 _HINT = "use a named volume for data, put other files into the image, or create the path on a node"
 
 Spec = dict[str, Any]
@@ -70,6 +72,7 @@ def with_mounted_files(
     present.update(path for home in swarm.records.values() for path in home.data)
     if not is_certain:
         present.update(mount["Source"] for old in swarm.specs.values() for mount in binds(old))
+    hidden: set[Path] = set()
     for spec, section in zip(stack.services, stack.sections["services"], strict=True):
         entries = {entry.text("target"): entry for entry in section.entries("volumes")}
         for mount in binds(spec) if copies else ():
@@ -91,16 +94,39 @@ def with_mounted_files(
                     with mistakes.collect():
                         raise DataError(message, at=entry.at, hint=_HINT) from None
                 else:
-                    progress(f"warning: {message}")
+                    progress(f"warning: {entry.at.hide(message)}")
                 continue
-            _attach(stack, spec, mount, files)
+            hidden |= _attach(stack, spec, mount, files)
             if not mount.get("ReadOnly"):
                 progress(
-                    f"warning: {subject}, so it gets a read-only copy; add :ro, "
+                    f"warning: {entry.at.hide(subject)}, so it gets a read-only copy; add :ro, "
                     "or use a named volume for data"
                 )
     mistakes.raise_all()
+    if exposed := _exposed(stack, hidden, swarm.engine) if hidden else {}:
+        paths = stack.confidential.hide(", ".join(sorted(set(exposed.values()))))
+        progress(
+            f"warning: an earlier deployment has stored {paths} as readable configs; change the "
+            "passwords in them, and after this deployment run "
+            f"`provision deploy prune --keep 1 {stack.name}` and, for those that remain, "
+            f"`provision docker config rm {' '.join(sorted(exposed))}`"
+        )
     return stack
+
+
+def _exposed(stack: Stack, targets: set[Path], engine: Engine) -> dict[str, str]:
+    """Return the configs that hold any version of these files, each with its target."""
+    specs = [row["Spec"] for row in stack_objects(engine, "configs", stack.name)]
+    needed = {config["name"] for config in stack.configs}
+    return {
+        spec["Name"]: str(target)
+        for spec in specs
+        for target in targets
+        if spec["Name"] not in needed
+        and spec["Name"].startswith(_prefix(stack.name, target))
+        and _stored(stack.name, target, base64.b64decode(spec.get("Data", "")))["name"]
+        == spec["Name"]
+    }
 
 
 def _existing(view: ClusterView, paths: set[str]) -> list[set[str]]:
@@ -147,7 +173,42 @@ def _read(top: Path) -> dict[Path, bytes]:
     return {file: file.read_bytes() for file in files}
 
 
-def _attach(stack: Stack, spec: Spec, mount: Spec, files: Mapping[Path, bytes]) -> None:
+def _is_env(path: Path) -> bool:
+    return path.name.startswith(".env") or path.name.endswith(".env")
+
+
+def _private(files: Mapping[Path, bytes], confidential: Confidential) -> set[Path]:
+    """Return the files that must travel as secrets."""
+    project = Path(confidential.folder).resolve()
+    # Comparing contents also finds the links to a secret, and its copies.
+    contents = set()
+    for path in (
+        *map(Path, confidential.files),
+        *filter(_is_env, (*files, *project.glob("*.env*"))),
+    ):
+        with suppress(OSError, RuntimeError):  # The files of other profiles need not exist.
+            file = path.expanduser()
+            if file.is_file() and file.stat().st_size < MAX_FILE_KIB * 1024:
+                contents.add(file.read_bytes())
+
+    def is_enclosed(file: Path) -> bool:
+        # The folders around the whole project, such as a home, say nothing about one of its files.
+        folders = (*file.resolve().parents, *map(Path.resolve, file.parents))
+        return any(not f.stat().st_mode & 0o001 for f in folders if not project.is_relative_to(f))
+
+    return {
+        file
+        for file, content in files.items()
+        if not file.stat().st_mode & 0o004
+        or file.name.startswith(".env")
+        or b"PRIVATE KEY" in content
+        or (content.strip() and (content in contents or is_enclosed(file)))
+    }
+
+
+def _attach(stack: Stack, spec: Spec, mount: Spec, files: Mapping[Path, bytes]) -> set[Path]:
+    """Replace a mount with its files, and return the targets of those that are secrets."""
+    private, hidden = _private(files, stack.confidential), set()
     container, top = spec["TaskTemplate"]["ContainerSpec"], Path(mount["Source"])
     container["Mounts"].remove(mount)
     place = posixpath.normpath(mount["Target"])
@@ -161,7 +222,8 @@ def _attach(stack: Stack, spec: Spec, mount: Spec, files: Mapping[Path, bytes]) 
         if any(map(target.is_relative_to, inner)):
             continue
         is_public = bool(status.st_mode & 0o004)
-        is_secret = not is_public or file.name.startswith(".env") or b"PRIVATE KEY" in content
+        if is_secret := file in private:
+            hidden.add(target)
         title, objects = ("Secret", stack.secrets) if is_secret else ("Config", stack.configs)
         stored = _stored(stack.name, target, content)
         objects += [] if stored in objects else [stored]
@@ -175,6 +237,11 @@ def _attach(stack: Stack, spec: Spec, mount: Spec, files: Mapping[Path, bytes]) 
         container.setdefault(f"{title}s", []).append(
             {f"{title}Name": stored["name"], "File": details}
         )
+    return hidden
+
+
+def _prefix(stack: str, target: Path) -> str:
+    return re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:53]
 
 
 def _stored(stack: str, target: Path, content: bytes) -> Spec:
@@ -185,5 +252,4 @@ def _stored(stack: str, target: Path, content: bytes) -> Spec:
         "Data": base64.b64encode(content or b'{{""}}').decode(),
         **({} if content else {"Templating": {"Name": "golang"}}),
     }
-    name = re.sub(r"[^A-Za-z0-9_.-]", "-", f"{stack}_{target.name}")[:53]
-    return {"name": f"{name}-{version}", "body": body}
+    return {"name": f"{_prefix(stack, target)}-{version}", "body": body}
