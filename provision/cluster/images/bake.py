@@ -64,6 +64,7 @@ SOFTWARE_VARIABLES = (
     "consul_version",
     "consul_default_version",
     "consul_release_url",
+    "consul_checksums",
     "consul_mirror_url",
     "consul_file",
     "consul_supported_systems",

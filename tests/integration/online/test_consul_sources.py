@@ -77,7 +77,7 @@ class Servers:
 @pytest.fixture(scope="module")
 def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
     folder = tmp_path_factory.mktemp("site")
-    for version in ("1.20.6", "1.21.5", "1.22.7", "2.0.4", "2.1.0"):
+    for version in ("1.20.6", "1.21.5", "1.22.7", "2.0.3", "2.0.4", "2.1.0"):
         archive = folder / version / f"consul_{version}_linux_amd64.zip"
         archive.parent.mkdir()
         with zipfile.ZipFile(archive, "w") as zip_file:
@@ -116,6 +116,11 @@ def test_a_requested_version_prevents_the_fallback(servers: Servers) -> None:
     servers.faults[:] = [NO_ANSWER] * 3
     output = servers.play(expect=2, consul_version="1.21.5")
     assert "Consul 1.21.5 cannot be installed" in output and "cannot be reached" in output
+    assert servers.version() == ""
+
+
+def test_a_server_cannot_replace_the_pinned_release(servers: Servers) -> None:
+    assert "3020eea3fdfd" in servers.play(expect=2, consul_version="2.0.3")
     assert servers.version() == ""
 
 

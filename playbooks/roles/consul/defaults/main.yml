@@ -1,6 +1,6 @@
 ---
 # Where Consul comes from:
-#   release       HashiCorp's releases, at consul_version, checked against SHA256SUMS
+#   release       HashiCorp's releases, at consul_version, checked against a pinned hash or else SHA256SUMS
 #   file          consul_file, a file on the controller: the release's zip or the program itself
 #   distribution  Debian's package. If the node's release has none, this one package is
 #                 installed from Debian bullseye, on the node's mirror or in Debian's archive.
@@ -22,6 +22,9 @@ consul_remembered: {}
 # HashiCorp's releases, or a mirror that has VERSION/consul_VERSION_linux_ARCH.zip and
 # VERSION/consul_VERSION_SHA256SUMS. The default is the URL from which the cluster got its version.
 consul_release_url: "{{ consul_remembered.release_url | default('https://releases.hashicorp.com/consul') }}"
+
+# SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
+consul_checksums: {}
 
 # Deprecated, like `consul_source: mirror`, which reads it. Use `consul_source: release` with consul_release_url.
 consul_mirror_url: ""

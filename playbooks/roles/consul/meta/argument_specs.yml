@@ -24,6 +24,10 @@ argument_specs:
         type: str
         default: "{{ consul_remembered.release_url | default('https://releases.hashicorp.com/consul') }}"
         description: HashiCorp's releases, or a mirror of them.
+      consul_checksums:
+        type: dict
+        default: {}
+        description: SHA-256 hashes by the name of a release's zip file. They replace the pinned hash and the server's list.
       consul_mirror_url:
         type: str
         default: ""

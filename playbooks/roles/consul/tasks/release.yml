@@ -10,7 +10,7 @@
 - name: Download the release
   ansible.builtin.get_url:
     url: "{{ consul_download_url }}/{{ consul_chosen_version }}/{{ consul_zip }}"
-    checksum: "sha256:{{ consul_download_url }}/{{ consul_chosen_version }}/consul_{{ consul_chosen_version }}_SHA256SUMS"
+    checksum: "sha256:{{ consul_zip_checksum }}"
     dest: "/var/cache/{{ consul_zip }}"
     owner: root
     group: root

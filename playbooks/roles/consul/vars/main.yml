@@ -72,6 +72,14 @@ consul_architectures:
   i686: "386"
   armv7l: arm
 
+# Pin only hashes that two independent public sources confirm.
+consul_pinned_checksums:
+  consul_2.0.3_linux_amd64.zip: 3020eea3fdfd939eb021ecaca105a1513af52b22e76f2ee97ea85acc6ff2f832
+
+consul_zip_checksum: >-
+  {{ consul_checksums.get(consul_zip) or consul_pinned_checksums.get(consul_zip)
+  or consul_download_url ~ '/' ~ consul_chosen_version ~ '/consul_' ~ consul_chosen_version ~ '_SHA256SUMS' }}
+
 consul_zip: >-
   consul_{{ consul_chosen_version }}_linux_{{
   consul_architectures[ansible_facts['architecture']] | default(ansible_facts['architecture']) }}.zip
