@@ -1,0 +1,179 @@
+"""A swarm in memory: its objects, its part of the Engine's API, and the placement of tasks."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from datetime import UTC, datetime
+
+from provision.agent.engine_api import EngineError
+from provision.cluster.survey.answers import meets
+
+KINDS = ("nodes", "services", "tasks", "configs", "secrets", "networks")
+
+
+def refusal(status, reason):
+    return EngineError(reason, status, reason)
+
+
+class Swarm:
+    """The image ``broken`` never starts, and the image ``job`` completes at once."""
+
+    def __init__(self, machines, saved=None):
+        self.machines = machines
+        self.id, self.rows = json.loads(saved or "0") or (
+            secrets.token_hex(6),
+            {k: {} for k in KINDS},
+        )
+
+    def dump(self):
+        return json.dumps([self.id, self.rows])
+
+    def add(self, kind, spec, **fields):
+        identity, now = secrets.token_hex(6), datetime.now(UTC).isoformat(timespec="microseconds")
+        row = {
+            "ID": identity,
+            "CreatedAt": now,
+            "UpdatedAt": now,
+            "Version": {"Index": 1},
+            "Spec": spec,
+            **fields,
+        }
+        if kind == "networks":
+            row |= {**spec, "Id": identity, "Scope": "swarm"}
+        self.rows[kind][identity] = row
+        return row
+
+    def find(self, kind, name):
+        rows = self.rows[kind].values()
+        return next((row for row in rows if name in (row["ID"], row["Spec"].get("Name"))), None)
+
+    def names(self, kind):
+        return sorted(row["Spec"]["Name"] for row in self.rows[kind].values())
+
+    def answer(self, method, parts, query, body):
+        kind, *rest = parts
+        if not rest:
+            filters = query.get("filters", {}).items()
+            return [
+                row
+                for row in self.rows[kind].values()
+                if all(self._matches(row, *pair) for pair in filters)
+            ]
+        if rest == ["create"]:
+            if self.find(kind, body["Name"]) or " " in body["Name"]:
+                raise refusal(409, "the name is taken or invalid")
+            return self.add(kind, body)
+        if not (row := self.find(kind, rest[0])):
+            raise refusal(404, f"{rest[0]} not found")
+        if method == "DELETE":
+            del self.rows[kind][row["ID"]]
+        elif method == "POST":
+            if query["version"] != row["Version"]["Index"]:
+                raise refusal(500, "update out of sequence")
+            row.update(PreviousSpec=row["Spec"], Spec=body, Version={"Index": query["version"] + 1})
+        return row
+
+    def _matches(self, row, key, values):
+        if key == "label":
+            labels = row["Spec"].get("Labels") or {}
+            return set(values) <= {*labels, *map("=".join, labels.items())}
+        if key == "service":
+            return any(
+                (self.find("services", v) or {}).get("ID") == row["ServiceID"] for v in values
+            )
+        field = {"id": "ID", "name": "Name", "node": "NodeID", "desired-state": "DesiredState"}[key]
+        return (row["Spec"] | row).get(field) in values
+
+    def schedule(self):
+        """Stop the tasks that must not run where they are, and start the missing ones."""
+        members = {m.node_id: m for m in self.machines.values() if m.swarm is self and m.is_on}
+        for identity, node in self.rows["nodes"].items():
+            node["Status"] = {"State": "ready" if identity in members else "down"}
+            status = {
+                "Reachability": "reachable" if identity in members else "unreachable",
+                "Leader": identity == next(iter(members), ""),
+            }
+            node["ManagerStatus"] = (
+                node["ManagerStatus"] | status if node["Spec"]["Role"] == "manager" else {}
+            )
+        for task in self.rows["tasks"].values():
+            if task["Status"]["State"] in ("shutdown", "complete"):
+                continue
+            machine, service = (
+                members.get(task.get("NodeID")),
+                self.rows["services"].get(task["ServiceID"]),
+            )
+            container = machine and machine.containers.get(task["ID"])
+            is_running = container and container.is_running
+            is_wanted = service and _is_current(task, service["Spec"])
+            if not is_wanted or (
+                "NodeID" in task
+                and not (is_running and task["NodeID"] in self._nodes(service, "active", "pause"))
+            ):
+                task["DesiredState"] = "shutdown"
+                if is_running:
+                    container.signal()
+                else:
+                    task["Status"]["State"] = "shutdown"
+        for service in self.rows["services"].values():
+            count = service["Spec"]["Mode"]["Replicated"]["Replicas"]
+            states = [
+                self._fill(service, slot + 1, members)["Status"]["State"] for slot in range(count)
+            ]
+            service["ServiceStatus"] = {
+                "DesiredTasks": count,
+                "RunningTasks": states.count("running"),
+            }
+
+    def _nodes(self, service, *availabilities):
+        placement = service["Spec"]["TaskTemplate"].get("Placement") or {}
+        return [
+            identity
+            for identity, node in self.rows["nodes"].items()
+            if node["Spec"]["Availability"] in availabilities
+            and node["Status"]["State"] == "ready"
+            and all(meets(node, text) for text in placement.get("Constraints") or ())
+        ]
+
+    def _fill(self, service, slot, members):
+        """Return the newest task of a slot, after starting it if possible."""
+        spec = service["Spec"]
+        tasks = [
+            t
+            for t in self.rows["tasks"].values()
+            if (t["ServiceID"], t["Slot"]) == (service["ID"], slot)
+        ]
+        is_done = (
+            tasks and tasks[-1]["Status"]["State"] == "complete" and _is_current(tasks[-1], spec)
+        )
+        if not (is_done or any(task["DesiredState"] == "running" for task in tasks)):
+            fields = {"ServiceID": service["ID"], "Slot": slot, "DesiredState": "running"}
+            tasks.append(
+                self.add("tasks", spec["TaskTemplate"], Status={"State": "pending"}, **fields)
+            )
+        task, image = tasks[-1], spec["TaskTemplate"]["ContainerSpec"]["Image"]
+        waits = (spec.get("UpdateConfig") or {}).get("Order") != "start-first" and any(
+            old["Status"]["State"] == "running" and not _is_current(old, spec) for old in tasks
+        )
+        if not ("NodeID" in task or waits or "broken" in image) and (
+            nodes := self._nodes(service, "active")
+        ):
+            task["NodeID"] = nodes[-slot % len(nodes)]
+            task["Status"] = {
+                "State": "running",
+                "Timestamp": task["CreatedAt"],
+                "ContainerStatus": {"ContainerID": task["ID"]},
+            }
+            container = members[task["NodeID"]].start_task(spec, task)
+            if "job" in image:
+                container.stop()
+                task["Status"]["State"], task["DesiredState"] = "complete", "shutdown"
+        return task
+
+
+def _is_current(task, spec):
+    return task["Slot"] <= spec["Mode"]["Replicated"]["Replicas"] and all(
+        (task["Spec"].get(key) or 0) == (spec["TaskTemplate"].get(key) or 0)
+        for key in ("ContainerSpec", "ForceUpdate")
+    )

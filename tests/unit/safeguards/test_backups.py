@@ -1,0 +1,167 @@
+"""A backup has the data of one moment, and retention deletes only what it may."""
+
+from __future__ import annotations
+
+import io
+import json
+from pathlib import Path
+
+import pytest
+
+from provision.cluster.backups.contents import Backup
+from provision.cluster.data.restic import LastBackup
+from provision.errors import MachineError
+from tests.unit.safeguards.lab import DB
+
+pytestmark = pytest.mark.usefixtures("repository")
+
+RESTORE = "cluster restore --service shop_db --yes"
+
+
+def listed(lab):
+    return {row["id"]: row["is_complete"] for row in json.loads(lab.run("cluster backups --json"))}
+
+
+def back_up(lab, options=""):
+    """Return the ID of a new backup, and the rows that it has."""
+    lab.write()
+    output = lab.run(f"cluster backup {options}")
+    return output.partition("saved backup ")[2][:8], set(lab.written["data"])
+
+
+def test_a_backup_pauses_the_writers_of_its_data_and_restarts_nothing(shop):
+    shop[2].start("helper", "data")
+    shop[2].start("unrelated", "other")
+    paused, rows, shop.is_busy = set(), set(), True
+
+    def note_pause():
+        if names := {task.service for task in shop.running() if task.state == "paused"}:
+            paused.update(names)
+            rows.update(shop.written["data"])
+
+    with shop.at("ran tar", note_pause):
+        shop.run("cluster backup")
+    assert paused == {"shop_db", "helper"}
+    assert (shop.place("shop_db"), shop.starts) == (2, ["shop_db"])
+    assert [event.split()[-1] for event in shop.seen("ran systemctl")] == ["STOP", "CONT"]
+    assert LastBackup.read(shop.store)
+
+    shop.refuse(RESTORE, "other containers")
+    shop[2].containers["helper"].stop()
+    shop.refuse(RESTORE.removesuffix("--yes"), "needs confirmation")
+    shop.run(RESTORE)
+    assert [task.machine.rows("data") for task in shop.running("shop_db")] == [rows]
+    assert shop[2].renamed_rows("data") == shop.written["data"]
+
+
+def test_files_that_change_during_the_pause_are_not_saved(shop):
+    with shop.at("ran tar", lambda: shop[2].put("data", f"from-cron-{len(shop.events)}")):
+        assert "something else wrote" in shop.run("cluster backup", 1)
+    assert shop.running()[0].state == "running"
+    assert list(listed(shop).values()) == [False]
+    assert LastBackup.read(shop.store) is None
+
+
+def test_retention_keeps_the_last_complete_backups_and_those_of_others(shop, repository):
+    tags = ["provision", "complete", "cluster=namesake", "run=1"]
+    foreign = repository.store("cluster.zip", "lab", tags, lambda file: file.write(b"x"))[:8]
+    with shop.at(" pack"):
+        shop.run("cluster backup", 1)
+    oldest, _ = back_up(shop)
+    kept, rows = back_up(shop)
+    with shop.at(" pack"):
+        shop.run("cluster backup --keep-last 1", 1)
+    *earlier, incomplete = listed(shop)
+    assert earlier[2:] == [oldest, kept]
+    shop.refuse("cluster restore --yes", "is incomplete")
+
+    newest, newest_rows = back_up(shop, "--keep-last 2")
+    assert list(listed(shop)) == [foreign, kept, incomplete, newest]
+    assert len(repository.snapshots("provision-part")) == 2
+    shop.run(f"{RESTORE} --backup {kept}")
+    assert shop[2].rows("data") == rows
+    repository.store(
+        "cluster.zip", "lab", [*tags, "service=shop_db"], lambda file: file.write(b"x")
+    )
+    shop.run(f"{RESTORE} --node 3")
+    assert shop[3].rows("data") == newest_rows
+
+
+def test_the_last_backup_of_lost_data_is_not_deleted(shop):
+    good, rows = back_up(shop)
+    shop.run("node drain 2")
+    shop[2].lose("data")
+    shop[2].put("data", "unrelated")
+    assert "no longer has it" in shop.run("cluster backup --keep-last 1", 1)
+    shop.run("deploy rm shop --yes")
+    shop[2].power(on=False)
+    assert "does not answer" in shop.run("cluster backup --keep-last 1", 1)
+    assert [name for name, is_complete in listed(shop).items() if is_complete] == [good]
+    shop.run(f"{RESTORE} --node 3")
+    shop.run(shop.compose(db=DB))
+    assert [task.machine.rows("data") for task in shop.running()] == [rows]
+
+
+def test_a_backup_has_dumps_and_names_what_it_leaves_out(lab, repository):
+    lab.deploy(db=DB | {"labels": {"provision.dump": "echo tables"}}, twin=DB)
+    lab.create_service("web", "cache", replicas=2)
+    assert "cache is not saved" in lab.run("cluster backup")
+    backup, dump = Backup.open(repository, lab.store, None), io.BytesIO()
+    backup.fetch(*backup.parts("dump"), dump)
+    assert dump.getvalue() == b"tables\n"
+    assert [list(part.services) for part in backup.parts("data")] == [["shop_db", "shop_twin"]]
+
+
+def test_a_backup_without_consul_is_incomplete(unformed):
+    unformed.form(nodes=1, consul=True)
+    with unformed.at("consul save"):
+        assert "Consul's data" in unformed.run("cluster backup", 1)
+    assert list(listed(unformed).values()) == [False]
+
+
+def test_an_unsuitable_repository_is_refused(lab, monkeypatch):
+    lab.refuse(f"cluster backup -r '{lab.store.directory}/x'", "deleted together with the cluster")
+    assert "create the repository" in lab.run("cluster backup -r new --check")
+    assert not Path("new").exists()
+    monkeypatch.setenv("RESTIC_PASSWORD", "wrong")
+    lab.refuse("cluster backup", "password does not open")
+
+
+def test_a_stream_that_breaks_off_becomes_no_snapshot(repository):
+    def write(file):
+        file.write(b"half")
+        raise MachineError("connection lost")
+
+    with pytest.raises(MachineError, match="connection lost"):
+        repository.store("data.tar", "lab", ["part"], write)
+    assert repository.snapshots("part") == []
+
+
+def test_an_unusable_backup_stops_no_service(shop, repository, monkeypatch):
+    back_up(shop)
+    shop.refuse(f"{RESTORE} --backup 00000000", "has no backup")
+    shop.refuse("--cluster other cluster restore --yes", "has no backup")
+    shop.refuse(f"{RESTORE} --volume other", "has no volume")
+    (part,) = repository.snapshots("provision-part")
+    Path(repository.location, "snapshots", part["id"]).unlink()
+    shop.refuse(RESTORE, "damaged", 1)
+    shop.deploy(db=DB | {"volumes": ["other:/data"]})
+    shop.refuse(RESTORE, "needs other")
+    shop.deploy(db=DB | {"deploy": {"replicas": 2}})
+    shop.refuse(RESTORE, "no longer is a single replica")
+    monkeypatch.setattr("provision.cluster.backups.contents.FORMAT", 0)
+    shop.refuse(RESTORE, "later version", 4)
+
+
+def test_a_restore_changes_only_the_volumes_that_it_names(lab):
+    volumes = ["data:/data", "files:/files"]
+    lab.deploy(db=DB | {"volumes": volumes}, other=DB | {"volumes": ["own:/data"]})
+    _, rows = back_up(lab)
+    lab.deploy(db=DB | {"volumes": [*volumes, "new:/new"]})
+    lab.refuse("cluster restore --volume data --node 3 --yes", "needs files, new")
+    lab.run("cluster restore --volume data --yes")
+    assert (lab[1].rows("data"), lab[1].rows("files")) == (rows, lab.written["files"])
+    lab[3].put("new", "stray")
+    assert "which the backup lacks" in lab.run(f"{RESTORE} --node 3")
+    assert (lab[3].rows("new"), lab[3].renamed_rows("new")) == (set(), {"stray"})
+    assert lab.starts.count("shop_other") == 1

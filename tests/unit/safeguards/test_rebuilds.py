@@ -1,0 +1,90 @@
+"""A rebuild uses only unused machines, and no service starts before its data is back."""
+
+from __future__ import annotations
+
+import pytest
+
+from provision.cluster.data.restic import LastBackup
+from tests.unit.safeguards.lab import DB
+from tests.unit.safeguards.machines import CERTIFICATE
+
+pytestmark = pytest.mark.usefixtures("repository")
+
+REBUILD = "cluster restore --yes"
+
+
+def test_a_rebuild_refuses_machines_that_are_or_may_be_in_use(shop):
+    shop.run("cluster backup")
+    shop.refuse(REBUILD, "lab-node-1 is in a swarm")
+    shop[1].leave()
+    shop[3].leave()
+    shop[2].power(on=False)
+    shop.refuse(REBUILD, "lab-node-2 does not answer")
+    del shop.machines["lab-node-2"]
+    shop.refuse(REBUILD, "brings the disk of lab-node-2 back")
+    shop.run("down --yes")
+    shop.refuse("cluster restore", "needs confirmation")
+    shop.form(nodes=1)
+    shop.refuse(REBUILD, "needs 3 nodes")
+
+
+def test_a_rebuild_brings_everything_back_and_repeats_no_restore(unformed):
+    lab = unformed
+    lab.form(nodes=2, consul=True)
+    lab[2].path("data").mkdir(parents=True)
+    lab.deploy(db=DB, web={"image": "web:1"})
+    lab[1].images["web:1"], lab[2].images["db:1"] = "from a manager", "from a worker"
+    lab[2].entry["Labels"]["disk"] = "ssd"
+    lab.run("cluster backup")
+    saved = lab.consul, lab.store.read_secrets(), lab.swarm.id
+    assert not list(lab.store.directory.rglob("*.snap"))
+    lab.run("down --yes")
+    lab.consul = b"snapshot of nothing"
+
+    for step in ("create lab-node-2", " unpack", "consul restore"):
+        with lab.at(step):
+            lab.run(REBUILD, 1)
+        lab.refuse("bootstrap", "rebuild from a backup is not finished")
+    with lab.at("play swarm"):
+        lab.run(REBUILD, 1)
+    assert (lab.consul, lab.store.read_secrets(), lab.swarm.id) == saved
+
+    lab.consul, swarm = b"snapshot of later writes", lab.swarm
+    lab[2].start("writer", "data").stop()
+    lab.run(REBUILD)
+    assert (lab.place("shop_db"), lab.consul, lab.swarm) == (2, b"snapshot of later writes", swarm)
+    assert lab[2].entry["Labels"]["disk"] == "ssd"
+    assert "db:1" not in lab[1].read("loaded")
+    assert {"web:1", "db:1"} <= set(lab[2].read("loaded").split())
+    assert LastBackup.read(lab.store)
+    lab.refuse(REBUILD, "is in a swarm")
+
+
+def test_a_copy_leaves_the_original_alone(shop):
+    shop[2].entry["Labels"]["disk"] = "ssd"
+    shop.store.write_file(shop.store.directory / "host_vars/lab-node-2.yml", "color: red")
+    backup = shop.run("cluster backup").partition("saved backup ")[2][:8]
+    original = shop.swarm.dump()
+    shop.run(f"--cluster copy {REBUILD} --backup {backup}")
+    rows = {task.machine.name: task.machine.rows("data") for task in shop.running()}
+    assert rows == dict.fromkeys(["lab-node-2", "copy-node-2"], shop.written["data"])
+    assert shop.swarm.dump() == original
+    assert shop.machines["copy-node-2"].entry["Labels"]["disk"] == "ssd"
+    copy = type(shop.store)(shop.store.root, "copy")
+    assert (copy.directory / "host_vars/copy-node-2.yml").exists()
+    assert copy.read_identity() != shop.store.read_identity()
+    assert LastBackup.read(copy) is None
+
+
+def test_the_data_of_a_locked_swarm_returns_and_present_files_are_kept(shop):
+    shop[1].write(CERTIFICATE.replace(".crt", ".key"), "ENCRYPTED PRIVATE KEY")
+    shop.run("cluster backup")
+    for machine in shop.machines.values():
+        machine.leave()
+    shop[2].put("data", "newer")
+    output = shop.run(REBUILD)
+    assert "have to be deployed again" in output
+    assert "renamed, if it has files" in output
+    assert "newer" in shop[2].renamed_rows("data")
+    shop.deploy(db=DB)
+    assert shop.place("shop_db") == 2
