@@ -14,6 +14,7 @@ CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
 NODE_WORKERS := 4
+AGAIN := all
 SCALE := 10
 VMS := 3
 VM_TESTS := tests/vm
@@ -52,9 +53,9 @@ test: test-prerequisites ## Run everything that CI runs
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
 	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/differential tests/contract tests/unit
 
-test-long: node-image ## Run the slow tests; AREA=cluster/consul selects a folder or file in tests/integration
-	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" \
-		$(if $(AREA),tests/integration/$(AREA),tests/integration tests/compat tests/differential)
+test-long: node-image ## Run the slow tests; AREA=cluster/consul selects some, and AGAIN=unfinished or AGAIN=failed continues
+	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" --progress=reports/test-long.json --again=$(AGAIN) \
+		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential)
 
 test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
 	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential

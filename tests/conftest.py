@@ -16,6 +16,8 @@ from xdist.scheduler import LoadFileScheduling
 
 from tests.examples import register_profiles
 
+pytest_plugins = ["tests.containment", "tests.progress"]
+
 register_profiles()
 
 # Tests must not use the user's own clusters.

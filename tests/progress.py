@@ -1,0 +1,103 @@
+"""Record the result of each file, so that a later run can continue with the others.
+
+The unit is the file, because the tests of a file share a cluster.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+NOT_RUN = "not run"
+"""A test that is skipped with a reason that begins so has not passed."""
+
+_RESULTS = ("passed", NOT_RUN, "failed")
+
+
+def pytest_addoption(parser):
+    parser.addoption("--progress", type=Path, metavar="FILE", help="record each file's result")
+    parser.addoption(
+        "--again",
+        choices=("all", "unfinished", "failed"),
+        default="all",
+        help="with --progress, run all files, those that have not passed, or those that failed",
+    )
+
+
+def pytest_configure(config):
+    if config.getoption("progress"):
+        config.pluginmanager.register(Progress(config))
+
+
+def _file(test):
+    return test.partition("::")[0]
+
+
+class Progress:
+    def __init__(self, config):
+        self.path = config.rootpath / config.getoption("progress")
+        self.again = config.getoption("again")
+        self.is_worker = hasattr(config, "workerinput")
+        stored = json.loads(self.path.read_text()) if self.path.exists() else {}
+        # A worker that replaces a crashed one has to select the same tests.
+        self.earlier = config.workerinput["progress"] if self.is_worker else stored
+        self.results = dict(self.earlier)
+        self.remaining = Counter()
+        self.worst = {}
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_configure_node(self, node):
+        node.workerinput["progress"] = self.earlier
+
+    def pytest_collection_modifyitems(self, items):
+        if self.again == "unfinished":
+            items[:] = [i for i in items if self.earlier.get(_file(i.nodeid)) != "passed"]
+        elif self.again == "failed":
+            items[:] = [i for i in items if self.earlier.get(_file(i.nodeid)) == "failed"]
+
+    def pytest_collection_finish(self, session):
+        self.pytest_xdist_node_collection_finished([item.nodeid for item in session.items])
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids):
+        if not self.remaining:
+            self.remaining.update(map(_file, ids))
+            waiting = [file for file in self.remaining if self.earlier.get(file) != "failed"]
+            self.save(dict.fromkeys(waiting, "unfinished"))
+
+    def pytest_runtest_logreport(self, report):
+        file = _file(report.nodeid)
+        was_not_run = report.skipped and f"Skipped: {NOT_RUN}" in str(report.longrepr)
+        result = "failed" if report.failed else NOT_RUN if was_not_run else "passed"
+        self.worst[file] = max(self.worst.get(file, result), result, key=_RESULTS.index)
+        if report.when == "teardown":
+            self.remaining[file] -= 1
+        if report.failed or not self.remaining[file]:
+            self.save({file: self.worst[file]})
+        if report.failed and not self.is_worker:
+            # pytest prints failures at the end, which an interrupted run does not reach.
+            with self.path.with_suffix(".log").open("a", encoding="utf-8") as log:
+                sections = (text for _, text in report.sections)
+                print(f"FAILED {report.nodeid}", report.longreprtext, *sections, sep="\n", file=log)
+
+    def pytest_sessionfinish(self, session):
+        if self.again != "all" and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            session.exitstatus = pytest.ExitCode.OK if self.results else session.exitstatus
+
+    def pytest_terminal_summary(self, terminalreporter):
+        counts = ", ".join(f"{n} {result}" for result, n in Counter(self.results.values()).items())
+        terminalreporter.section(f"files in {self.path.name}: {counts or 'none'}")
+        for file, result in sorted(self.results.items()):
+            if result != "passed":
+                terminalreporter.line(f"{result}: {file}")
+
+    def save(self, results):
+        self.results.update(results)
+        if not self.is_worker:
+            self.path.parent.mkdir(parents=True, exist_ok=True)
+            draft = self.path.with_suffix(".new")
+            draft.write_text(json.dumps(self.results, indent=1, sort_keys=True))
+            draft.replace(self.path)
