@@ -9,6 +9,7 @@ import json
 from typing import TYPE_CHECKING, Any, BinaryIO, Callable, List, Mapping, Optional, Tuple, Union
 from urllib.parse import quote, urlencode, urlsplit
 
+from provision.agent import service_requests
 from provision.agent.task import ModuleFailed
 from provision.agent.tls import Tls
 
@@ -113,7 +114,13 @@ class Engine:
             EngineError: the Engine answered with an error.
             ModuleFailed: the Engine cannot be reached, or did not answer within the timeout.
         """
-        return _decoded(*self.fetch(method, path, query, body, headers))
+
+        def send(body: Body, query: Optional[Query]) -> Any:
+            return _decoded(*self.fetch(method, path, query, body, headers))
+
+        if isinstance(body, Mapping) and service_requests.PATH.fullmatch(path):
+            return service_requests.send(path, body, query or {}, self.get, send)
+        return send(body, query)
 
     def raw(self, path: str, query: Optional[Query] = None) -> bytes:
         """Return the answer as bytes, for answers that are not JSON, such as a container's logs."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import pytest
@@ -137,6 +138,35 @@ def test_a_stack_is_deployed_changed_pruned_and_removed(deploy, manager, call):
     assert secret_names(call, manager) == []
     assert not call(manager, "docker_stack", name=NAME, state="absent")["changed"]
     assert not call(manager, "docker_network_info", name=f"{NAME}_front")["exists"]
+
+
+def test_no_change_of_a_placement_crashes_the_manager_or_replaces_a_task(deploy, manager, call):
+    def shell(command, **options):
+        result = call(manager, "shell", cmd=command, **options)
+        assert result["rc"] == 0, result
+        return result["stdout"]
+
+    def update(**settings):
+        service = {"image": IMAGE.format(1), "stop_grace_period": "0s", "deploy": settings}
+        result = deploy(json.dumps({"services": {"old": service}}))
+        assert "failed" not in result, result
+
+    engine, name = shell("cat /run/docker.pid"), f"{NAME}_old"
+    curl = "curl -sf --unix-socket /run/docker.sock d/services/"
+    update(replicas=0)
+    # Create the service again, as 0.5.0 did.
+    spec = json.loads(shell(curl + name))["Spec"]
+    del spec["TaskTemplate"]["Placement"], spec["TaskTemplate"]["Resources"]
+    spec["Mode"]["Replicated"]["Replicas"] = 1
+    shell(f"docker service rm {name}; {curl}create --json @-", stdin=json.dumps(spec))
+    update()
+    first_task = shell(tasks := f"docker service ps -qf desired-state=running {name}")
+
+    update(replicas=2, placement={"constraints": ["node.platform.os==linux"]})
+    assert "Placement" in json.loads(shell(curl + name))["PreviousSpec"]["TaskTemplate"]
+    update(replicas=2)
+    assert first_task in shell(tasks).split()
+    assert shell("cat /run/docker.pid") == engine
 
 
 def test_a_failed_update_reports_its_cause(deploy):

@@ -280,4 +280,5 @@ def test_a_service_is_restored_if_its_replacement_cannot_be_created(fake, monkey
     args = {"name": "web", "image": "busybox:1", "docker_host": fake.host}
     with pytest.raises(ModuleFailed, match=r"port is taken.*previous settings"):
         docker_swarm_service.run(ModuleTask(docker_swarm_service.SPEC.validate(args)))
-    assert fake.requests[-1][-1] == spec
+    task = {**spec["TaskTemplate"], "Placement": {}, "Resources": {}}
+    assert fake.requests[-1][-1] == {**spec, "TaskTemplate": task, "EndpointSpec": {}}
