@@ -25,6 +25,8 @@ STATE = tempfile.mkdtemp(prefix="provision-tests-")
 os.environ["XDG_STATE_HOME"] = STATE
 # These options are meant for this run, and not for the pytest inside `provision verify`.
 os.environ.pop("PYTEST_ADDOPTS", None)
+# Users' output is buffered, which changes its order and its errors.
+os.environ.pop("PYTHONUNBUFFERED", None)
 # `make test &` in a script ignores SIGINT, nohup ignores SIGHUP, and child processes inherit both.
 if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -125,13 +125,26 @@ def main(arguments: Sequence[str] | None = None) -> None:
     gc.set_threshold(200_000, 20, 20)
     lazy_invoke.defer()
     code = run(list(sys.argv[1:] if arguments is None else arguments))
+    code = _flush_output(code)
     if code == EXIT_ABORTED:
         # Python would wait for threads, for example one that waits until a machine has booted.
-        sys.stdout.flush()
         sys.stderr.flush()
         os._exit(code)
     gc.freeze()
     sys.exit(code)
+
+
+def _flush_output(code: int) -> int:
+    """Write buffered output, and return the exit code. Python would exit with 120 if that fails."""
+    try:
+        if sys.stdout and not sys.stdout.closed:
+            sys.stdout.flush()
+    except OSError as error:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        if not code and not isinstance(error, BrokenPipeError):
+            _show_error(*_explain_unexpected_error(error))
+        return code or 1
+    return code
 
 
 def run(arguments: list[str]) -> int:
