@@ -36,14 +36,27 @@ def _unit(name: str) -> Dict[str, str]:
     return dict(line.partition("=")[::2] for line in lines)
 
 
+def _runs(program: str, *options: str) -> List[str]:
+    """Return the output of a program's last runs."""
+    # Docker's unit may also have the output of containers.
+    options += tuple(f"--identifier={name}" for name in ("systemd", "dockerd", program))
+    output = _run("journalctl", "-b", "-u", program, *options, "-n", "3000", "-o", "cat")
+    return re.split(r"(?m)^Starting .*\.\.\.$", output)
+
+
+def has_fatal_update() -> bool:
+    """Return whether a service without a placement has crashed Docker since the last repair."""
+    root = start_files.docker_root(_unit("docker").get("ExecStart", ""))
+    repairs = map(os.path.getmtime, glob.glob(glob.escape(root) + "/swarm-raft.damaged-*"))
+    runs = _runs("docker", f"--since=@{max(repairs, default=0):.6f}")
+    return any("panic:" in run and "/orchestrator.nodeMatches" in run for run in runs[-2:])
+
+
 def _reason(program: str, unit: Dict[str, str]) -> str:
     """Return the fatal error of a program's last run, or of the one before a restart by systemd."""
     if unit.get("ActiveState") not in ("failed", "activating"):
         return ""
-    # Docker's unit may also have the output of containers.
-    writers = [f"--identifier={name}" for name in ("systemd", "dockerd", program)]
-    output = _run("journalctl", "-b", "-u", program, *writers, "-n", "3000", "-o", "cat")
-    runs = re.split(r"(?m)^Starting .*\.\.\.$", output)
+    runs = _runs(program)
     is_retry = unit.get("NRestarts", "0") != "0"
     for run in reversed(runs[-2 if is_retry else -1 :]):
         for line in filter(_FATAL.search, run.splitlines()):
@@ -183,6 +196,7 @@ def was_stopped(root: str, container: str, reported: float) -> Optional[bool]:
 
 STEPS: Dict[str, Callable[..., Any]] = {
     "examine": examine,
+    "has_fatal_update": has_fatal_update,
     "restart": restart,
     "full_disks": full_disks,
     "stale_interfaces": stale_interfaces,

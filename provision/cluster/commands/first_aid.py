@@ -45,6 +45,12 @@ def give(operation: Operation, program: str, start: Collection[str] = ()) -> lis
         if not todo:
             break
         tried.update((trouble.node, cure) for trouble, cure in todo)
+        if crashed := [trouble.node for trouble, cure in todo if cure == "correct"]:
+            from provision.cluster.swarm import fatal_update
+
+            fatal_update.repair(operation, crashed)
+            tried = {(node, "correct") for node in operation.view.managers}
+            continue
         if expired := [trouble.node for trouble, cure in todo if cure == "renew"]:
             from provision.cluster.swarm.renewal import renew
 
@@ -108,6 +114,8 @@ def _locked_and_expired(operation: Operation, node: Node) -> Trouble | None:
 
 
 def _cure(trouble: Trouble, start: Collection[str]) -> str:
+    if trouble.reason == programs.FATAL_UPDATE:
+        return "correct"
     cures = set(trouble.files.values())
     if "person" in cures:
         return ""

@@ -31,7 +31,7 @@ from provision.cluster.swarm.state import (
 )
 from provision.errors import MachineError, UsageError
 from provision.machines.store import ClusterStore
-from provision.verify.checks.programs import trouble
+from provision.verify.checks.programs import FATAL_UPDATE, ask, trouble
 from provision.waiting import attempts
 
 RECORD = "recovering.json"
@@ -276,6 +276,11 @@ def _copy(operation: SwarmOperation, manager: Node) -> Copy | str:
     if findings := operation.view.check_connection(manager):
         return "cannot be reached" if findings[0].unreachable else findings[0].reason
     try:
+        if ask(operation.view, manager, "has_fatal_update"):
+            raise UsageError(
+                f"a recovery cannot help, because {FATAL_UPDATE}",
+                hint="run `provision bootstrap` to correct that update",
+            )
         state = str(swarm_of(operation.view, manager).get("LocalNodeState") or "inactive")
         if (
             state == "error"

@@ -2,17 +2,14 @@
 
 Docker's own way, ``force-new-cluster``, discards every other member and fails with autolock. Here
 all nodes keep their IDs, labels and tasks. The authority's key stays in this process's memory.
-Formats: api/types.proto (MaybeEncryptedRecord) and manager/deks.go in
-https://github.com/moby/swarmkit
 """
 
 from __future__ import annotations
 
-import base64
 import re
 import shlex
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
@@ -20,50 +17,31 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
-from nacl.exceptions import CryptoError
-from nacl.secret import SecretBox
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import autolock, state
+from provision.cluster.swarm import raft_log, state
 from provision.errors import MachineError
 
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
-_MAX_LOG = 2 << 30
-_RECORD = re.compile(rb"\x08\x01\x12([\x80-\xff]{0,4}[\x00-\x7f])")
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]+-----")
 _INSTALL = 'umask 022; cat >"$0.new"; sync "$0.new"; mv "$0.new" "$0"'
 
 
-def _decrypted(data: bytes, keys: Sequence[bytes]) -> Iterator[bytes]:
-    """Yield the records in any file that one of the keys opens. They are authenticated."""
-    for match in _RECORD.finditer(data):
-        end = match.end() + sum((byte & 0x7F) << 7 * i for i, byte in enumerate(match[1]))
-        for key in keys if data[end : end + 2] == b"\x1a\x18" else ():
-            with suppress(CryptoError):
-                yield SecretBox(key).decrypt(data[match.end() : end], data[end + 2 : end + 26])
-
-
 def signing_keys(operation: Operation, manager: Node) -> list[Key]:
     """Return the private keys in a manager's log. Raises MachineError or NoAnswer."""
-    folder = shlex.quote(f"{state.data_root(operation, manager)}/{state.DIRECTORY}")
-    secrets = operation.cluster.store.read_secrets()
-    texts = f"{secrets.get(autolock.KEY, '')} {secrets.get(autolock.PREVIOUS_KEYS, '')}".split()
-    unlock_keys = [base64.b64decode(text.rpartition("-")[2] + "==") for text in texts]
-    script = f"sed -En 's/^raft-dek(-pending)?: //p' {folder}/{state.KEY_FILE}"
-    log_keys: list[bytes] = []
-    for header in map(base64.b64decode, operation.run(manager, script).split()):
-        log_keys += [header[2:]] if header[:2] == b"\x12\x20" else _decrypted(header, unlock_keys)
-    script = f"cd {folder}/raft && cat snap*/*.snap wal*/*.wal 2>/dev/null | gzip -1"
+    folder = f"{state.data_root(operation, manager)}/{state.DIRECTORY}"
+    log_keys = raft_log.read_keys(operation, manager, folder)
+    script = f"cd {shlex.quote(folder)}/raft && cat snap*/*.snap wal*/*.wal 2>/dev/null | gzip -1"
     packed = node_ssh.stream(
         operation.cluster, manager.name, shlex.join(["sh", "-c", script]), root=True
     )
-    log = zlib.decompressobj(31).decompress(packed, _MAX_LOG)
+    log = zlib.decompressobj(31).decompress(packed, raft_log.MAX_SIZE)
     keys = []
     for pem in {
-        pem for record in _decrypted(log, log_keys) for pem in _PRIVATE_KEY.findall(record)
+        pem for record in raft_log.decrypted(log, log_keys) for pem in _PRIVATE_KEY.findall(record)
     }:
         with suppress(ValueError, TypeError):  # Secrets may contain any text.
             keys.append(serialization.load_pem_private_key(pem, None))

@@ -34,6 +34,11 @@ MIN_FREE_MIB = 256
 _FULL_MIB = 16
 """With less than this, repairs fail."""
 
+FATAL_UPDATE = "a stored update of a service has no placement, which crashes the swarm's leader"
+_CORRECT_UPDATE = repairs.provision(
+    "bootstrap", to="correct that update, which keeps all services, secrets and volumes"
+)
+
 _DAMAGED_LOG = re.compile(
     r"(?i)irreparable WAL|walpb:|crc mismatch|raft log corrupted|(WAL is|wal:) corrupt"
     r"|wal: (snapshot|file) not found|failed to load any existing snapshots|log not found"
@@ -103,6 +108,15 @@ class Trouble:
         return [node for node in peers if node != self.node]
 
     def finding(self, view: ClusterView) -> Finding:
+        if self.reason == FATAL_UPDATE:
+            return Finding(
+                self.node.name,
+                "cannot keep Docker running",
+                self.reason,
+                repair=_CORRECT_UPDATE,
+                is_final=True,
+                is_cause=True,
+            )
         problem = (
             "cannot start swarm mode" if self.answers else f"cannot start {self.program.title()}"
         )
@@ -196,8 +210,12 @@ def trouble(view: ClusterView, node: Node, program: str) -> Trouble | None:
     """Return what is wrong with a program, or None if it answers. Raises NoAnswer."""
     error = ""
     if program == "docker":
+        swarm = None
         with suppress(NoAnswer):
             swarm = swarm_of(view, node)
+        if node.swarm == "manager" and _lacks_leader(swarm) and ask(view, node, "has_fatal_update"):
+            return Trouble(node, program, "", {}, FATAL_UPDATE, False)
+        if swarm is not None:
             if swarm.get("LocalNodeState") != "error":
                 return None
             error = str(swarm.get("Error") or "its state is 'error'")
@@ -213,6 +231,13 @@ def trouble(view: ClusterView, node: Node, program: str) -> Trouble | None:
         facts["is_off"],
         bool(error),
     )
+
+
+def _lacks_leader(swarm: Mapping[str, Any] | None) -> bool:
+    """Return whether a manager may be between two crashes. systemd starts it again each time."""
+    if swarm is None:
+        return True
+    return bool(swarm.get("Error")) or swarm.get("LocalNodeState") in ("pending", "locked")
 
 
 @check("machine.programs", "Docker and Consul have not failed to start")

@@ -26,6 +26,7 @@ class Disk:
     swarm: str = "ours"
     role: str = "swarm-manager"
     is_locked: bool = False
+    has_crashed: bool = False
 
 
 @pytest.fixture
@@ -42,6 +43,8 @@ def operation(monkeypatch, tmp_path):
                 responses[f"{name}/info"] = info
 
         def run(name, command, stdin=""):
+            if "has_fatal_update" in command:
+                return Answer(0, str(getattr(disks[name], "has_crashed", False)).lower(), "")
             if ENCRYPTED_KEY_MARKER in command:
                 return Answer(int(not getattr(disks[name], "is_locked", False)), "", "")
             return Answer(0, str(getattr(disks[name], "last_write", "")), "")
@@ -69,6 +72,11 @@ def test_recover_keeps_the_latest_state_unless_another_is_named(operation):
     assert recover.assess(nodes, NODES[0]).kept.node == NODES[0]
     with pytest.raises(UsageError, match="n3 does not have the swarm's state"):
         recover.assess(nodes, NODES[2])
+
+
+def test_recover_discards_nothing_if_an_update_crashes_the_leader(operation):
+    with pytest.raises(UsageError, match="a recovery cannot help"):
+        recover.assess(operation(Disk(), Disk(has_crashed=True)))
 
 
 def test_recover_does_not_keep_the_state_of_a_demoted_manager(operation):

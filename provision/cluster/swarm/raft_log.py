@@ -1,0 +1,203 @@
+"""Decrypt and rewrite a manager's Raft log. Keys and contents stay in this process's memory.
+
+Formats: api/types.proto (MaybeEncryptedRecord) and manager/deks.go in
+https://github.com/moby/swarmkit, and the packages wal and snap of https://github.com/etcd-io/etcd
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+import shlex
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+
+from nacl.exceptions import CryptoError
+from nacl.secret import SecretBox
+
+from provision.access.view import Node
+from provision.cluster.operation import Operation
+from provision.cluster.swarm import autolock, state
+
+Change = Callable[[bytes], bytes]
+Field = tuple[int, int | bytes]
+"""A field of a Protocol Buffers message: its number, and its value."""
+
+MAX_SIZE = 2 << 30
+
+_RECORD = re.compile(rb"\x08\x01\x12([\x80-\xff]{0,4}[\x00-\x7f])")
+_ENTRY_RECORD, _CHECKSUM_RECORD = 2, 4
+
+
+def decrypted(data: bytes, keys: Sequence[bytes]) -> Iterator[bytes]:
+    """Yield the records in any file that one of the keys opens. They are authenticated."""
+    for match in _RECORD.finditer(data):
+        end = match.end() + _read_number(match[1], 0)[0]
+        for key in keys if data[end : end + 2] == b"\x1a\x18" else ():
+            with suppress(CryptoError):
+                yield SecretBox(key).decrypt(data[match.end() : end], data[end + 2 : end + 26])
+
+
+def read_keys(operation: Operation, manager: Node, folder: str) -> list[bytes]:
+    """Return the keys of the log in a manager's swarm folder. Raises MachineError."""
+    secrets = operation.cluster.store.read_secrets()
+    texts = f"{secrets.get(autolock.KEY, '')} {secrets.get(autolock.PREVIOUS_KEYS, '')}".split()
+    unlock_keys = [base64.b64decode(text.rpartition("-")[2] + "==") for text in texts]
+    script = f"sed -En 's/^raft-dek(-pending)?: //p' {shlex.quote(folder)}/{state.KEY_FILE}"
+    keys: list[bytes] = []
+    for header in map(base64.b64decode, operation.run(manager, script).split()):
+        keys += [header[2:]] if header[:2] == b"\x12\x20" else decrypted(header, unlock_keys)
+    return keys
+
+
+def with_services(
+    files: Mapping[str, bytes], keys: Sequence[bytes], change: Change
+) -> dict[str, bytes]:
+    """Return the log's files, by path, with a change applied to each version of each service.
+
+    Entries keep their terms and indexes, so managers agree if all get the same change.
+
+    Raises:
+        ValueError: a file is damaged.
+    """
+    # InternalRaftRequest.action.service and Snapshot.store.services
+    in_entry = _encrypted(keys, lambda data: edit(data, (2, 3), change))
+    in_snapshot = _encrypted(keys, lambda data: edit(data, (3, 2), change))
+
+    def change_entry(entry: bytes) -> bytes:
+        is_membership = dict(parse(entry)).get(1)
+        return entry if is_membership else edit(entry, (4,), in_entry)
+
+    result = dict(files)
+    for path in sorted(path for path in files if path.endswith(".snap")):
+        snapshot = part(files[path], 2)
+        if _checksum(snapshot, 0) != dict(parse(files[path])).get(1):
+            raise ValueError(f"{path} has a wrong checksum")
+        snapshot = edit(snapshot, (1,), in_snapshot)
+        result[path] = join([(1, _checksum(snapshot, 0)), (2, snapshot)])
+    return result | dict(_rewritten_segments(files, change_entry))
+
+
+def _rewritten_segments(files: Mapping[str, bytes], change: Change) -> Iterator[tuple[str, bytes]]:
+    """Change the entries. Each record has a checksum of all data so far, also in earlier files."""
+    old_sum = new_sum = None
+    for path in sorted(path for path in files if path.endswith(".wal")):
+        frames = []
+        for record in _records(files[path]):
+            fields = dict(parse(record))
+            if old_sum is None or new_sum is None:
+                old_sum = new_sum = int(fields.get(2, 0))
+            if fields.get(1) != _CHECKSUM_RECORD:
+                old_sum = _checksum(data := part(record, 3), old_sum)
+                if fields.get(1) == _ENTRY_RECORD:
+                    fields[3] = data = change(data)
+                new_sum = _checksum(data, new_sum)
+            if fields.get(2, 0) != old_sum:
+                raise ValueError(f"{path} has a wrong checksum")
+            body = join(list({**fields, 2: new_sum}.items()))
+            padding = -len(body) % 8
+            frames += [len(body).to_bytes(7, "little"), bytes([padding and 0x80 | padding])]
+            frames += [body, bytes(padding)]
+        yield path, b"".join(frames)
+
+
+def _records(segment: bytes) -> Iterator[bytes]:
+    """Yield a segment's records, up to the zeros that reserve its space."""
+    offset = 0
+    while size := int.from_bytes(segment[offset : offset + 7], "little"):
+        if offset + 8 + size > len(segment):
+            raise ValueError("a record is cut short")
+        yield segment[offset + 8 : offset + 8 + size]
+        offset += 8 + size + (segment[offset + 7] & 7)
+
+
+def _encrypted(keys: Sequence[bytes], change: Change) -> Change:
+    def change_record(record: bytes) -> bytes:
+        for box in map(SecretBox, keys):
+            with suppress(CryptoError):
+                old = box.decrypt(part(record, 2), part(record, 3))
+                break
+        else:
+            return record  # Docker ignores what precedes the last rotation of the key, too.
+        if (new := change(old)) == old:
+            return record
+        sealed = box.encrypt(new)
+        return join([(1, 1), (2, sealed.ciphertext), (3, sealed.nonce)])
+
+    return change_record
+
+
+def _checksum(data: bytes, start: int) -> int:
+    """Continue a CRC-32C."""
+    table, value = _checksum_table(), start ^ 0xFFFFFFFF
+    for byte in data:
+        value = table[(value ^ byte) & 0xFF] ^ value >> 8
+    return value ^ 0xFFFFFFFF
+
+
+@cache
+def _checksum_table() -> list[int]:
+    table = list(range(256))
+    for _ in range(8):
+        table = [value >> 1 ^ 0x82F63B78 * (value & 1) for value in table]
+    return table
+
+
+def parse(message: bytes) -> list[Field]:
+    """Return the fields of a message without fixed-width numbers. Raises ValueError."""
+    fields: list[Field] = []
+    offset = 0
+    while offset < len(message):
+        tag, offset = _read_number(message, offset)
+        value, offset = _read_number(message, offset)
+        if tag & 7 == 0:
+            fields.append((tag >> 3, value))
+        elif tag & 7 == 2 and offset + value <= len(message):
+            fields.append((tag >> 3, message[offset : offset + value]))
+            offset += value
+        else:
+            raise ValueError("a record has an unknown format")
+    return fields
+
+
+def join(fields: Sequence[Field]) -> bytes:
+    """Return the message with these fields."""
+    return b"".join(
+        _number(number << 3) + _number(value)
+        if isinstance(value, int)
+        else _number(number << 3 | 2) + _number(len(value)) + value
+        for number, value in fields
+    )
+
+
+def part(message: bytes, *path: int) -> bytes:
+    """Return a nested message or text, which is empty if it is missing."""
+    for number in path:
+        message = b"".join(v for n, v in parse(message) if n == number and isinstance(v, bytes))
+    return message
+
+
+def edit(message: bytes, path: Sequence[int], change: Change) -> bytes:
+    """Change every nested message at a path of field numbers."""
+    if not path:
+        return change(message)
+    return join(
+        [
+            (n, edit(v, path[1:], change) if n == path[0] and isinstance(v, bytes) else v)
+            for n, v in parse(message)
+        ]
+    )
+
+
+def _read_number(data: bytes, offset: int) -> tuple[int, int]:
+    value = 0
+    for index, byte in enumerate(data[offset : offset + 10]):
+        value |= (byte & 0x7F) << 7 * index
+        if byte < 0x80:
+            return value, offset + index + 1
+    raise ValueError("a record is cut short")
+
+
+def _number(value: int) -> bytes:
+    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + _number(value >> 7)
