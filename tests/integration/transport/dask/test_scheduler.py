@@ -155,7 +155,7 @@ def test_a_run_on_workers_has_the_same_results_as_a_local_run(
     assert remote.finished is not None
     assert remote.finished.recap == local.finished.recap
     assert remote.finished.exit_code == local.finished.exit_code == 2  # the last task fails on cyd
-    assert "hunter2" not in str(remote.events)
+    assert "hunter2" not in str([vars(event) for event in remote.events])
 
 
 def test_each_host_keeps_one_connection_and_workers_share_the_hosts(
