@@ -5,6 +5,7 @@ Results are kept between runs in provision's cache folder.
 
 from __future__ import annotations
 
+import re
 import shutil
 import socket
 import subprocess
@@ -16,7 +17,12 @@ import pytest
 from provision.machines.debian_sources import host_mirror
 from provision.machines.filelock import file_lock
 from provision.machines.places import cache_directory
+from tests.progress import NOT_RUN
 from tests.waiting import eventually
+
+_UNUSABLE = re.compile(
+    r"E: (Release file .* (is expired|is not valid yet)|Failed to fetch|The repository ).*"
+)
 
 
 def cached_folder(name: str, make: Callable[[Path], None]) -> Path:
@@ -56,6 +62,12 @@ def wait_for_port(address: str) -> None:
     eventually(is_open, f"something listens on {address}", interval=0.05)
 
 
+def skip_if_unusable(release: str, errors: str) -> None:
+    """Count the test as not run if apt blames the source. A missing package is still a failure."""
+    if match := _UNUSABLE.search(errors):
+        pytest.skip(f"{NOT_RUN}, because Debian {release} cannot be used: {match[0]}")
+
+
 def download(release: str, names: Sequence[str], folder: Path) -> list[Path]:
     """Download packages of a Debian release from this host's mirror. apt verifies them."""
     mirror = host_mirror(release)
@@ -75,10 +87,18 @@ def download(release: str, names: Sequence[str], folder: Path) -> list[Path]:
         "Dir::State::status": "/dev/null",
         "Dir::Cache": state / "cache",
     }
-    apt = ["apt-get", "-qq", *(f"-o{name}={value}" for name, value in options.items())]
+    apt = [
+        "env",
+        "LC_ALL=C",
+        "apt-get",
+        "-qq",
+        *(f"-o{name}={value}" for name, value in options.items()),
+    ]
     target = folder / release
     target.mkdir()
-    for command in (["update"], ["download", *names]):
+    for command in (["update", "--error-on=any"], ["download", *names]):
         result = subprocess.run([*apt, *command], cwd=target, capture_output=True, text=True)
+        if result.returncode:
+            skip_if_unusable(release, result.stderr)
         assert result.returncode == 0, f"apt-get {command[0]} of {release}: {result.stderr}"
     return sorted(target.glob("*.deb"))

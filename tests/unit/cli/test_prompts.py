@@ -2,41 +2,27 @@
 
 from __future__ import annotations
 
-import os
-import pty
-import subprocess
 import sys
 from pathlib import Path
 
 from provision.inventory import Vault
+from tests.terminal import on_terminal
 
 PROVISION = Path(sys.executable).with_name("provision")
 
 
-def at_a_terminal(folder: Path, *words: str, answers: list[str]) -> tuple[int, str]:
-    """Run a playbook at a terminal, and return its exit code and the terminal's content.
+def at_a_terminal(folder: Path, *words: str, answers: list[str]) -> str:
+    """Run a playbook at a terminal, and return the terminal's content.
 
     Parameters:
         words: options of `provision play`.
         answers: texts to type at the prompts, in order.
     """
-    terminal, child_side = pty.openpty()
     command = [str(PROVISION), "play", "site.yml", "-i", "a,", "-c", "local", *words]
-    with subprocess.Popen(
-        command, cwd=folder, stdin=child_side, stdout=child_side, stderr=child_side
-    ) as run:
-        os.close(child_side)
-        output = b""
-        while True:
-            try:
-                output += os.read(terminal, 4096)
-            except OSError:  # the command has ended
-                break
-            if answers and output.endswith(b": "):
-                os.write(terminal, answers.pop(0).encode() + b"\n")
-                output += b" \n"
-    os.close(terminal)
-    return run.returncode, output.decode()
+    with on_terminal(command, folder) as terminal:
+        for answer in answers:
+            terminal.answer("", answer + "\n")
+        return terminal.finish()
 
 
 def test_the_vault_password_is_prompted_for_and_not_echoed(tmp_path: Path) -> None:
@@ -45,8 +31,7 @@ def test_the_vault_password_is_prompted_for_and_not_echoed(tmp_path: Path) -> No
         "- hosts: a\n  gather_facts: false\n  vars_files: [secret.yml]\n"
         '  tasks: [{debug: {msg: "{{ word }}"}}]\n'
     )
-    code, output = at_a_terminal(tmp_path, "--ask-vault-pass", answers=["typed"])
-    assert code == 0, output
+    output = at_a_terminal(tmp_path, "--ask-vault-pass", answers=["typed"])
     assert "Vault password:" in output
     assert "opened" in output
     assert "typed" not in output
@@ -56,8 +41,7 @@ def test_ssh_and_become_passwords_are_prompted_for(tmp_path: Path) -> None:
     (tmp_path / "site.yml").write_text(
         "- hosts: a\n  gather_facts: false\n  tasks: [{debug: {msg: went on}}]\n"
     )
-    code, output = at_a_terminal(tmp_path, "-k", "-K", answers=["one", ""])
-    assert code == 0, output
+    output = at_a_terminal(tmp_path, "-k", "-K", answers=["one", ""])
     assert "SSH password:" in output
     assert "BECOME password[defaults to SSH password]:" in output
     assert "went on" in output
@@ -71,8 +55,7 @@ def test_vars_prompt_asks_for_the_variables_of_a_play(tmp_path: Path) -> None:
         "    - {name: hidden, confirm: true}\n"
         '  tasks: [{debug: {msg: "{{ color }} {{ hidden | length }}"}}]\n'
     )
-    code, output = at_a_terminal(tmp_path, answers=["", "word", "word"])
-    assert code == 0, output
+    output = at_a_terminal(tmp_path, answers=["", "word", "word"])
     assert "Which color [red]:" in output
     assert "confirm" in output
     assert "red 4" in output

@@ -27,6 +27,7 @@ from provision.machines.filelock import file_lock
 from provision.machines.mmdebstrap import in_own_group
 from provision.machines.places import cache_directory
 from provision.machines.proxies import apt_options, with_proxies
+from tests.integration.online.downloads import skip_if_unusable
 
 NAME = "debian-12-generic-amd64.qcow2"
 
@@ -104,7 +105,11 @@ def mmdebstrap(release: str, *options: str, cwd: Path, components: str = "main")
         *(release, "root.tar"),
         *(line.removesuffix("main") + components for line in mirror.lines),
     ]
-    run(*in_own_group(command), cwd=cwd)
+    try:
+        run(*in_own_group(command), cwd=cwd)
+    except AssertionError as error:
+        skip_if_unusable(release, str(error))
+        raise
 
 
 @contextlib.contextmanager
