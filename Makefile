@@ -1,6 +1,6 @@
 # Two commands are enough on a fresh Debian machine with git, make and python3:
 #   make demo    create three nodes with Consul and Docker Swarm, and verify them
-#   make test    run everything that CI runs
+#   make test    run the linters and the tests
 # Both first install what they need; see scripts/prerequisites.
 
 VENV := .venv
@@ -10,6 +10,8 @@ LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quie
 	--generate-hashes --universal --python-version 3.11
 # Unit tests that start few or no processes.
 FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report templating verify)
+DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faults/test_fatal_update.py \
+	cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
@@ -27,7 +29,7 @@ PYTEST_ON_NODES = $(WITH_ENGINE) $(PYTHON) -m pytest -n $(NODE_WORKERS) --dist l
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo down test test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
+.PHONY: help demo down test test-data test-fast test-long test-differential lint unit compat ansible-targets integration test-lowest test-ordinary test-virtualbox test-vm soak docs bench-backup bench-bootstrap bench-converged bench-latency bench-hosts bench-files bench-nodes bench-public bench-startup \
 	bench-roles bench-tables clean lock record-release node-image prerequisites test-prerequisites
 
 help: ## List all targets
@@ -49,9 +51,12 @@ demo: prerequisites ## Create and verify a cluster, and keep it running
 down: ## Remove the cluster of `make demo`
 	$(PROVISION) --cluster $(CLUSTER) down --yes
 
-test: test-prerequisites ## Run everything that CI runs
+test: test-prerequisites ## Run the linters, and all tests but the slow ones
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
 	$(PYTEST_ON_NODES) -m "not long" tests/integration tests/compat tests/differential tests/contract tests/unit
+
+test-data: node-image ## Run the slow tests that protect data; CI runs them after `make test`
+	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS))
 
 test-long: node-image ## Run the slow tests; AREA=cluster/consul selects some, and AGAIN=unfinished or AGAIN=failed continues
 	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" --progress=reports/test-long.json --again=$(AGAIN) \
@@ -100,11 +105,11 @@ test-ordinary: ## Run `make demo` as an ordinary user in a plain Debian VM
 	$(PYTHON) -m tests.ordinary_machine
 
 test-virtualbox: test-prerequisites ## Run the three commands with VirtualBox's own tools and emulated VMs
-	$(WITH_ENGINE) $(PYTHON) -m pytest tests/virtualbox -q -s
+	$(WITH_ENGINE) $(PYTHON) -m pytest tests/virtualbox -q -s </dev/null
 
 test-vm: test-prerequisites ## Run the tests on three VMs (Vagrant, libvirt, QEMU)
 	@scripts/vm-prerequisites
-	PROVISION_TEST_VMS=$(VMS) $(PYTHON) -m pytest $(VM_TESTS) -m vm -q -s; status=$$?; scripts/vm-prerequisites --stop; exit $$status
+	PROVISION_TEST_VMS=$(VMS) $(PYTHON) -m pytest $(VM_TESTS) -m vm -q -s </dev/null; status=$$?; scripts/vm-prerequisites --stop; exit $$status
 	[ "$(VM_TESTS)" != tests/vm ] || scripts/vm-files >tests/vm/proven
 
 soak: test-prerequisites ## Run 25 random operations twice each on one cluster; SEED=N repeats a run
