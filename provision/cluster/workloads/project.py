@@ -94,6 +94,7 @@ def read_project(
     try:
         with mistakes.collect():
             document = read_document(sources, variables, ("name", "version"), mistakes)
+            document.confidential.files.update(files.variables)
             document = for_swarm.with_profiles(document, profiles, mistakes)
             services, secrets = document.parts["services"], document.parts["secrets"]
             document = _without_build_secrets(document)

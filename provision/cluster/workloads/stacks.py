@@ -36,7 +36,7 @@ from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.mistakes import Mistakes
 from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack
-from provision.errors import DataError, Location, TaskFailed
+from provision.errors import DataError, Location, ProvisionError, TaskFailed
 from provision.terminal import clean
 from provision.text_files import decode, read_bytes
 from provision.transport.pool import SessionPool
@@ -176,6 +176,22 @@ def apply(
     is_unproven: bool = False,
 ) -> dict[str, Any]:
     """Do what ``deploy`` does, without its checks of the files, and without recording a release."""
+    hide = stack.confidential.hide
+    try:
+        result = _apply(cluster, stack, options, lambda line: progress(hide(line)), is_unproven)
+    except ProvisionError as error:  # Docker's reasons and the logs of tasks can repeat values.
+        error.message, error.hint = hide(error.message), error.hint and hide(error.hint)
+        raise
+    return stack.confidential.hide_result(result)
+
+
+def _apply(
+    cluster: Cluster,
+    stack: Stack,
+    options: DeployOptions,
+    progress: Callable[[str], None],
+    is_unproven: bool,
+) -> dict[str, Any]:
     engine = manager_of(cluster)[1]
     stack, waiting, is_housed = house(cluster, engine, stack, progress, check=options.check)
     for warning in waiting if options.check or options.detach else ():
@@ -382,5 +398,7 @@ def _source(file: str) -> Source:
 def _read_file(path: str, at: Location) -> bytes:
     try:
         return read_bytes(Path(path).expanduser())
+    except RuntimeError:
+        raise DataError(f"cannot read {path}: its home folder is unknown", at=at) from None
     except OSError as error:
         raise DataError(f"cannot read {path}: {error.strerror}", at=at) from None

@@ -50,7 +50,8 @@ def run(context: TaskContext) -> Result:
         data = (secret.get("body") or {}).get("Data")
         if data:
             context.censor.add_secrets([base64.b64decode(data).decode("utf-8", "replace")])
-    result = context.call("docker_stack", {**args, **stack.data()})
+    context.censor.add_secrets(stack.confidential.values())
+    result = stack.confidential.hide_result(context.call("docker_stack", {**args, **stack.data()}))
     if stack.warnings:
         result["warnings"] = [*result.get("warnings", ()), *stack.warnings]
     return result

@@ -61,7 +61,7 @@ VALUES = (
     "canary1:/canary2",
     "/x:size=canary1",
     "/x:canary1=1,canary2",
-    "~/canary1/../canary2:/x",
+    "~canary1/../canary2:/x",
     "canary1={{canary2",
     "node.canary == canary,",
     "10.0.0.1:54321:1",

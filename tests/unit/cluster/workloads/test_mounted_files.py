@@ -79,6 +79,10 @@ def test_an_env_file_is_known_by_its_name(name):
     assert files(send(mount="./conf:/app:ro"), "Configs") == {}
 
 
+def test_the_file_of_the_option_env_file_is_a_secret():
+    assert "conf/value" in files(send(env_files=["conf/value"]), "Secrets")
+
+
 def test_a_compose_file_with_a_secrets_content_is_a_secret():
     assert "compose.yaml" in files(send("secrets: {s: {content: canary}}"), "Secrets")
     assert "compose.yaml" in files(send("secrets: {s: {content: $A}}"), "Configs")

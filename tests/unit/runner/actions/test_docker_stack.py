@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,6 +11,10 @@ from typing import Any
 
 import pytest
 
+from provision.agent.docker.connection import connect
+from provision.agent.task import ModuleTask
+from provision.cluster.workloads import stacks
+from provision.errors import TaskFailed
 from tests.unit.agent.docker.fake_engine import FakeEngine
 from tests.unit.runner.harness import Project, Recorded
 
@@ -65,7 +70,7 @@ def test_a_stack_is_deployed(project: Project, engine: Any, tmp_path: Path) -> N
     (result,) = run.results("a")
     assert result["changed"]
     assert "stack.yml:3:" in result["warnings"][0]
-    assert "sesame" not in str(run.events)
+    assert "sesame" not in str(result)
 
 
 def test_paths_start_at_the_first_file_or_at_the_home_folder(
@@ -78,6 +83,33 @@ def test_paths_start_at_the_first_file_or_at_the_home_folder(
     (spec,) = (body for _, _, path, _, body in engine.requests if path == "/services/create")
     mounts = spec["TaskTemplate"]["ContainerSpec"]["Mounts"]
     assert [mount["Source"] for mount in mounts] == [f"{tmp_path}/a", f"{Path.home()}/b"]
+
+
+def test_neither_the_module_nor_the_command_shows_values(
+    project: Project, engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "stack.yml"
+    file.write_text("services: {web: {image: i, env_file: e}}")
+    (tmp_path / "e").write_text("PW=canary-new")
+    client = connect(ModuleTask(stacks.SPEC.validate({"name": "st", "docker_host": engine.host})))
+    monkeypatch.setattr(stacks, "manager_of", lambda cluster: ("a", client))
+    monkeypatch.setattr(stacks, "_with_mtu", lambda cluster, engine, networks: networks)
+    stack = stacks.read_stack("st", [str(file)], {})
+
+    engine.answers["POST", "/services/create"] = (400, {"message": "bad canary-new"})
+    failure = str(deploy(project, engine, str(file)).results("a"))
+    assert "bad " in failure and "canary" not in failure
+    with pytest.raises(TaskFailed, match=r"bad \$\{PW\}"):
+        stacks.apply(None, stack, stacks.DeployOptions(detach=True), print)
+
+    rows = json.dumps([{"ID": "svc1", "Version": {"Index": 1}, "Spec": stack.services[0]}])
+    engine.answers["GET", "/services"] = (200, rows.replace("-new", "-old").encode())
+    engine.answers["GET", "/tasks"] = engine.answers["GET", "/nodes"] = (200, b"[]")
+    for output in (
+        deploy(project, engine, str(file), check=True, diff=True).results("a"),
+        stacks.apply(None, stack, stacks.DeployOptions(check=True), print),
+    ):
+        assert "PW=******** (new)" in str(output) and "canary" not in str(output)
 
 
 def test_check_mode_creates_nothing(project: Project, engine: Any, tmp_path: Path) -> None:
