@@ -19,7 +19,7 @@ import time
 from contextlib import suppress
 from typing import Any, Dict, List, Optional, Set, Tuple
 
-from provision.agent import loader, process
+from provision.agent import loader, other_agents, process
 from provision.agent.spec import Param, Spec
 from provision.agent.task import ModuleTask
 
@@ -96,7 +96,8 @@ def _fork(task: ModuleTask, folder: str, private_folder: str) -> Tuple[int, str,
         )
         answer = None
         try:
-            answer = _ask(server, request)
+            with other_agents.ended_on_demand():
+                answer = _ask(server, request)
         finally:
             if answer is None:
                 _stop(server)

@@ -19,8 +19,9 @@ import time
 from types import FrameType
 from typing import Any, Callable, Deque, Dict, Iterator, Optional, Tuple, Union
 
-from provision.agent import catalog, facts, process, protocol, temporary_files
+from provision.agent import catalog, facts, other_agents, process, protocol, temporary_files
 from provision.agent.incoming import CHUNK, STREAMED_SIZE, IncomingContent
+from provision.agent.login_state import LoginState
 from provision.agent.spec import ArgumentError
 from provision.agent.task import ModuleFailed, ModuleTask, collect_warnings
 
@@ -91,6 +92,8 @@ class Outbox:
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 MAX_BROKEN_CHAINS = 256
 """How many broken chains are remembered. Delegated tasks of several hosts can interleave."""
+END_OTHERS_TIMEOUT = 30.0
+"""Seconds to wait until the controller has ended the agents of other users."""
 ALARM_INTERVAL = 5.0
 """Seconds after which the alarm is repeated, in case a module has caught the first one."""
 
@@ -141,6 +144,8 @@ class Agent:
         self._alarm = Alarm()
         self._queue: queue.Queue[Tuple[Dict[str, Any], Blob]] = queue.Queue()
         self._broken_chains: Deque[int] = collections.deque(maxlen=MAX_BROKEN_CHAINS)
+        self._login = LoginState()
+        self._others_ended = threading.Event()
 
     def serve(self) -> None:
         """Send the hello, then serve requests until the channel closes. Does not return."""
@@ -153,6 +158,9 @@ class Agent:
         threading.Thread(target=self._read, daemon=True).start()
         while True:
             message, blob = self._queue.get()
+            if "id" not in message:
+                _reap_children()
+                self.close()
             try:
                 self._answer(message, blob)
             finally:
@@ -189,6 +197,8 @@ class Agent:
                 message, size = protocol.decode_head(read_exactly)
                 if "ping" in message:
                     self.send({"pong": message["ping"]})
+                elif "others_ended" in message:
+                    self._others_ended.set()
                 elif size > STREAMED_SIZE:
                     self._pass_on(message, IncomingContent(size), read_exactly)
                 else:
@@ -215,6 +225,9 @@ class Agent:
         if chain in self._broken_chains:
             self.send({"id": number, "dropped": True}, more=not self._queue.empty())
             return
+        if "become" in message and self._login.is_outdated(message["become"]["profiles"]):
+            self.send({"id": number, "outdated": True}, more=not self._queue.empty())
+            return
         emit = None
         if message.get("stream"):
 
@@ -224,10 +237,7 @@ class Agent:
 
         start_time = time.monotonic()
         try:
-            if "job_directory" in message:
-                reply, data = begin_job(message, blob), b""
-            else:
-                reply, data = execute(message, blob, emit)
+            reply, data = self._run(message, blob, emit)
             if chain is not None and failed(reply):
                 self._broken_chains.append(chain)
             seconds = round(time.monotonic() - start_time, 6)
@@ -238,6 +248,29 @@ class Agent:
                 self._broken_chains.append(chain)
             text = "the module's result cannot be sent: {}".format(error)
             self.send({"id": number, "error": {"kind": "crash", "message": text}})
+
+    def _run(
+        self, message: Dict[str, Any], blob: Blob, emit: Optional[Callable[[str], None]]
+    ) -> Tuple[Dict[str, Any], bytes]:
+        def end_others() -> None:
+            self._others_ended.clear()
+            self.send({"id": message["id"], "end_others": True})
+            self._others_ended.wait(END_OTHERS_TIMEOUT)
+
+        if "job_directory" in message:
+            if "others" in message:  # A job cannot reach the controller later.
+                end_others()
+            return begin_job(message, blob), b""
+        with other_agents.present(end_others) if "others" in message else contextlib.nullcontext():
+            return execute(message, blob, emit)
+
+
+def _reap_children() -> None:
+    """End the servers of foreign modules, and leave no zombies, which userdel would count."""
+    process.kill_all(closing=True)
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            os.wait()
 
 
 def _enlarge_pipe(descriptor: int) -> None:

@@ -11,6 +11,8 @@ import threading
 import time
 from typing import Callable, Dict, Iterator, List, Mapping, Optional, Set, Tuple, Union
 
+from provision.agent import other_agents
+
 CHUNK = 65536
 POLL_FIRST, POLL_LAST = 0.01, 0.2
 """The first and the longest interval, in seconds, for polling whether the program has exited."""
@@ -42,6 +44,20 @@ def run(
     Whole lines go to ``emit`` as they arrive. The function does not wait for background processes
     that inherit the pipes, and does not read what they write later.
     """
+    name = command if isinstance(command, str) else " ".join(command)
+    with other_agents.ended_on_demand(name) as has_leases:
+        child = _start(command, cwd, stdin is not None, env, executable, has_leases)
+        return _finish(child, stdin, emit, name)
+
+
+def _start(
+    command: Union[str, List[str]],
+    cwd: Optional[str],
+    has_stdin: bool,
+    env: Mapping[str, str],
+    executable: Optional[str],
+    has_leases: bool,
+) -> subprocess.Popen[bytes]:
     shell = isinstance(command, str)
     environment: Dict[str, str] = dict(os.environ, **env)
     with _lock:
@@ -53,15 +69,22 @@ def run(
             executable=executable or ("/bin/sh" if shell else None),
             cwd=cwd,
             env=environment,
-            stdin=subprocess.PIPE if stdin is not None else subprocess.DEVNULL,
+            stdin=subprocess.PIPE if has_stdin else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             bufsize=0,
             start_new_session=True,
+            # Any function rules out vfork, which stops the agent while its child waits for a lease.
+            preexec_fn=os.getpid if has_leases else None,  # noqa: PLW1509
         )
         _running.add(child.pid)
+    return child
+
+
+def _finish(
+    child: subprocess.Popen[bytes], stdin: Optional[str], emit: Callable[[str], None], name: str
+) -> Tuple[int, str, str]:
     try:
-        name = command if isinstance(command, str) else " ".join(command)
         data = (stdin or "").encode("utf-8", "surrogateescape")
         stdout, stderr = _communicate(child, data, emit, name)
         child.wait()

@@ -8,13 +8,19 @@ Controller to agent:
      "timeout": 300.0 or null, "env": {...},            blob: content for copy and the like
      "stream": true to get output while the module runs,
      "chain": 3, if it was sent before the results of earlier requests were known,
+     "become": {"profiles": false}, if the controller replaces an outdated agent,
+     "others": true, if other users have agents on the node,
      "last": true to end the agent after the answer}
+    {"last": true}                                      ends the agent after earlier requests
+    {"others_ended": true}                              answers "end_others"
     {"ping": 3}                                         checks the connection while a module runs
 Agent to controller:
     {"hello": {...}}                                    once, first; see the package ``facts``
     {"id": 7, "output": "text"}                         any number, while a module runs
     {"pong": 3}
     {"id": 7, "dropped": true}                          an earlier request of its chain failed
+    {"id": 7, "outdated": true}                         did not run; see ``login_state``
+    {"id": 7, "end_others": true}                       at most once; see ``other_agents``
     {"id": 7, "result": {...}}                          blob: content for slurp/fetch
     {"id": 7, "error": {"kind": "failed" | "timeout" | "arguments" | "crash",
                         "message": ..., "result": {...}, "traceback": ...}}

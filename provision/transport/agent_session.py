@@ -29,6 +29,12 @@ REQUESTS_PER_PACKET = 8
 controller's CPU time, and with larger packets the node would start later."""
 CHUNK_SIZE = 1 << 18
 """Larger content is sent in chunks of this size, and not copied into the packet of its request."""
+END_TIMEOUT = 10.0
+"""Seconds to wait for an idle agent to exit."""
+
+
+class Outdated(Exception):
+    """The agent has not run a request, because its user has changed since it started."""
 
 
 @dataclass(eq=False, repr=False)
@@ -45,6 +51,7 @@ class _Pending:
     future: Future[Reply]
     timeout: float | None
     since: float
+    has_ended_others: bool = False
 
 
 class AgentSession:
@@ -56,6 +63,8 @@ class AgentSession:
         where: ``user@address:port`` for messages.
         hang_up: closes the underlying connection. It is called when the node does not answer, so
             that a new session does not reuse the connection.
+        fields: returns more fields for a request; see ``protocol``.
+        end_others: ends the idle agents of other users on the node.
     """
 
     def __init__(
@@ -66,7 +75,12 @@ class AgentSession:
         inbox: Inbox,
         where: str,
         hang_up: Callable[[], None],
+        *,
+        fields: Callable[[], dict[str, Any]] = dict,
+        end_others: Callable[[], None] = lambda: None,
     ) -> None:
+        self._fields = fields
+        self._end_others = end_others
         self._target = target
         self._channel = channel
         self._facts = facts
@@ -81,7 +95,11 @@ class AgentSession:
         self._last_number = 0
         self._silent_periods = 0
         self._broken: Unreachable | None = None
-        threading.Thread(target=self._receive, name=f"session {where}", daemon=True).start()
+        self._is_ending = False
+        self._receiver = threading.Thread(
+            target=self._receive, name=f"session {where}", daemon=True
+        )
+        self._receiver.start()
 
     @property
     def target(self) -> Target:
@@ -108,7 +126,7 @@ class AgentSession:
                 request.on_output, future, request.timeout, time.monotonic()
             )
         try:
-            self._send(request_head(number, request), request.blob)
+            self._send(request_head(number, request, **self._fields()), request.blob)
         except protocol.FrameError as error:
             self._settle(number, Reply(failure_of(f"the request cannot be sent: {error}")))
         except OSError as error:
@@ -117,7 +135,7 @@ class AgentSession:
 
     def call(self, request: Request) -> Reply:
         future = self.submit(request)
-        self._flush()
+        self.flush()
         return future.result()
 
     @contextlib.contextmanager
@@ -129,10 +147,23 @@ class AgentSession:
         finally:
             with self._send_lock:
                 self._batching_thread = None
-            self._flush()
+            self.flush()
 
     def close(self) -> None:
         self._break("the session was closed")
+
+    def end(self) -> None:
+        """Let the agent answer its requests, and wait until its process is gone."""
+        if self.alive:
+            self._is_ending = True
+            self._tell({"last": True})
+            self._receiver.join(END_TIMEOUT)
+            self.close()
+
+    def _tell(self, message: dict[str, Any]) -> None:
+        with self._send_lock:
+            self._unsent_frames.append(protocol.encode(message))
+        self.flush()
 
     def _send(self, head: bytes, blob: bytes) -> None:
         """Send a request, or queue it for the next packet if ``together`` is active."""
@@ -151,7 +182,8 @@ class AgentSession:
             ):
                 self._send_packet()
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
+        """Send the requests that ``together`` has queued."""
         try:
             with self._send_lock:
                 self._send_packet()
@@ -169,6 +201,8 @@ class AgentSession:
                 message, blob = protocol.decode(self._read_exactly)
                 self._dispatch(message, blob)
         except EOFError:
+            if self._is_ending:
+                self._channel.exit_status(END_TIMEOUT)
             self._break(
                 "the connection was closed from the other side",
                 "the node was rebooted or stopped, or the agent was killed",
@@ -239,6 +273,12 @@ class AgentSession:
         if "pong" in message:
             return
         number = _field(message, "id", int)
+        if "end_others" in message:
+            self._begin_ending_others(number)
+            return
+        if "outdated" in message and "become" in self._fields():
+            self._settle(number, Outdated())
+            return
         if "output" not in message:
             self._settle(number, reply_of(message, blob))
             return
@@ -251,6 +291,17 @@ class AgentSession:
             pending.on_output(output)
         except Exception as error:  # noqa: BLE001 - raised in the thread that sent the request
             self._settle(number, error)
+
+    def _begin_ending_others(self, number: int) -> None:
+        def end_others() -> None:
+            self._end_others()
+            self._tell({"others_ended": True})
+
+        with self._state_lock:
+            pending = self._pending.get(number)
+        if pending is not None and not pending.has_ended_others:
+            pending.has_ended_others = True
+            threading.Thread(target=end_others, daemon=True).start()
 
     def _settle(self, number: int, outcome: Reply | Exception) -> None:
         with self._state_lock:
@@ -294,7 +345,7 @@ class _TimeoutExceeded(Exception):
         self.timeout = timeout
 
 
-def request_head(number: int, request: Request, *, is_last: bool = False) -> bytes:
+def request_head(number: int, request: Request, *, is_last: bool = False, **fields: Any) -> bytes:
     """Return the request's frame without its blob.
 
     Parameters:
@@ -309,6 +360,7 @@ def request_head(number: int, request: Request, *, is_last: bool = False) -> byt
         "timeout": request.timeout,
         "env": dict(request.env),
         "stream": request.on_output is not None,
+        **fields,
     }
     if request.chain is not None:
         message["chain"] = request.chain

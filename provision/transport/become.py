@@ -119,6 +119,11 @@ def with_terminal(python: str, argv: Sequence[str]) -> list[str]:
     return [python, "-I", "-S", "-c", _WITH_TERMINAL, *argv]
 
 
+def reads_profiles(become: Become) -> bool:
+    """Return whether the flags ask for a shell that reads files such as ~/.profile."""
+    return any(re.fullmatch(r"-|--login|--shell|-\w*[ils]\w*", flag) for flag in _flags(become))
+
+
 def _flags(become: Become) -> list[str]:
     is_sudo = become.method == "sudo"
     if become.flags is None:

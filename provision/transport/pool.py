@@ -8,18 +8,19 @@ import time
 from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future
 from dataclasses import replace
-from typing import TYPE_CHECKING, Generic, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
 from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.transport import openssh
 from provision.transport.agent_session import AgentSession
-from provision.transport.become import NO_TERMINAL, elevate, with_terminal
-from provision.transport.channel import Connection
+from provision.transport.become import NO_TERMINAL, elevate, reads_profiles, with_terminal
+from provision.transport.become_session import BecomeSession
+from provision.transport.channel import Channel, Connection
 from provision.transport.local import LocalConnection
 from provision.transport.multiplexing import KeyFileIsOpen, OpenSshConnection
 from provision.transport.payload import payload
 from provision.transport.raw import run_raw
-from provision.transport.startup import StartUp
+from provision.transport.startup import Inbox, StartUp
 from provision.transport.target import Become, Target
 
 if TYPE_CHECKING:
@@ -125,9 +126,12 @@ class SessionPool:
         self._gate = _Gate()
         self._gate.decide(refused=False)
         self._connections: Shelf[Connection] = Shelf()
-        self._sessions: Shelf[AgentSession | OneShotSession] = Shelf()
+        self._sessions: Shelf[AgentSession | BecomeSession | OneShotSession] = Shelf()
+        self._become_sessions: dict[str, dict[tuple[Target, Become], BecomeSession]] = {}
 
-    def get(self, target: Target, become: Become | None = None) -> AgentSession | OneShotSession:
+    def get(
+        self, target: Target, become: Become | None = None
+    ) -> AgentSession | BecomeSession | OneShotSession:
         """Return the session for this target and user.
 
         Raises:
@@ -143,9 +147,43 @@ class SessionPool:
         connection = self._connection(target)
         if become is not None and become.user == connection.user:
             become = None
-        return self._sessions.get(
-            (target, become), lambda: _open_session(connection, target, become, self._gate.wait)
-        )
+        return self._sessions.get((target, become), lambda: self._open(connection, target, become))
+
+    def _open(
+        self, connection: Connection, target: Target, become: Become | None
+    ) -> AgentSession | BecomeSession:
+        on_node = self._on_node(connection)
+        own_fields = {"become": {"profiles": reads_profiles(become)}} if become else {}
+        session: BecomeSession | None = None
+
+        def fields() -> dict[str, Any]:
+            others = (other for other in on_node.copy().values() if other is not session)
+            has_others = any(other.occupies_account for other in others)
+            return {**own_fields, "others": True} if has_others else own_fields
+
+        def start() -> AgentSession:
+            return AgentSession(
+                target,
+                *_start_agent(connection, target, become, self._gate.wait),
+                connection.where,
+                connection.close,
+                fields=fields,
+                end_others=lambda: self._end_idle_agents(connection),
+            )
+
+        if become is None:
+            return start()
+        session = on_node[target, become] = BecomeSession(connection, start)
+        return session
+
+    def _on_node(self, connection: Connection) -> dict[tuple[Target, Become], BecomeSession]:
+        """Return the sessions through sudo or su of all hosts and logins with this address."""
+        return self._become_sessions.setdefault(connection.where.partition("@")[2], {})
+
+    def _end_idle_agents(self, connection: Connection) -> None:
+        for session in self._on_node(connection).copy().values():
+            if session.occupies_account:
+                session.end_idle_agent()
 
     def _open_one_shot(self, target: Target, become: Become | None) -> OneShotSession:
         from provision.transport.one_shot import OneShotSession  # few playbooks need it
@@ -181,7 +219,9 @@ class SessionPool:
             line, password = elevated_command(["/bin/sh", "-c", command], become)
             rc, stdout, stderr = target.plugin.run(line, password)
             return rc, stdout.decode("utf-8", "replace"), stderr.decode("utf-8", "replace")
-        return run_raw(self._connection(target), target, command, become, timeout)
+        connection = self._connection(target)
+        self._end_idle_agents(connection)  # No agent would notice that the command runs userdel.
+        return run_raw(connection, target, command, become, timeout)
 
     def user(self, target: Target) -> str:
         """Return the user that logs in. Raises Unreachable."""
@@ -240,14 +280,14 @@ def _connect(target: Target, *, is_repeated: bool = False) -> Connection:
     return SshConnection(target)
 
 
-def _open_session(
+def _start_agent(
     connection: Connection,
     target: Target,
     become: Become | None,
     may_install: Callable[[], None],
     *,
     terminal: bool = False,
-) -> AgentSession:
+) -> tuple[Channel, dict[str, Any], Inbox]:
     argv, prompt = payload().command(target.python), None
     if become is not None:
         elevated = elevate(become, argv)
@@ -260,9 +300,9 @@ def _open_session(
     except BaseException as error:
         channel.close()
         if not terminal and isinstance(error, TaskFailed) and NO_TERMINAL in error.message:
-            return _open_session(connection, target, become, may_install, terminal=True)
+            return _start_agent(connection, target, become, may_install, terminal=True)
         raise
-    return AgentSession(target, channel, facts, inbox, connection.where, connection.close)
+    return channel, facts, inbox
 
 
 def _close_all(items: list[T]) -> None:

@@ -40,7 +40,7 @@ from provision.runner.task.loops import Item
 from provision.runner.task.preparation import OPEN_FILES_VARIABLE
 from provision.templating import Scope, is_template
 from provision.templating.names import names_in, names_used
-from provision.transport.session import Reply, Request, Session, chains
+from provision.transport.session import Reply, Request, chains
 
 MAX_PENDING_CALLS = 32
 """The maximum number of tasks or loop items in flight per host."""
@@ -109,13 +109,16 @@ class PipeliningExecutor(TaskExecutor):
     def _send_items(
         self, items: list[Item]
     ) -> Iterator[tuple[TaskContext | None, Future[Reply] | None]]:
-        """Send and yield each item's call. Stop sending when an item needs Ansible's module."""
+        """Send and yield each item's call, until one needs Ansible's module or another session."""
         is_sending = True
+        first: TaskContext | None = None
         for item in items:
             context = reply = None
             with contextlib.suppress(Exception):  # it is raised again when it is the item's turn
                 if is_sending and (prepared := self.prepare(item.variables)):
-                    is_sending = prepared.spec is self.spec
+                    first = first or prepared
+                    is_sending = False  # Later items must not overtake one whose session fails.
+                    is_sending = prepared.spec is self.spec and _shares_session(prepared, first)
                     if is_sending:
                         request = prepared.request(self.task.action, prepared.args)
                         context, reply = prepared, prepared.submit(request)
@@ -175,7 +178,7 @@ class Pipeline:
         if not self._is_suitable(first.task) or self._play.vars_files.are_missing(host):
             return sent
         chain = next(chains)
-        session: Session | None = None
+        opener: TaskContext | None = None
         pending = set(_CROSS_HOST_VARIABLES)
         following = self._play.cursors[host].following()
         with contextlib.ExitStack() as stack:
@@ -188,7 +191,7 @@ class Pipeline:
                     self._check_variables(executor, pending)
                     context = executor.prepare({})
                     if context is not None:
-                        if session is not None and context.session is not session:
+                        if opener is not None and not _shares_session(context, opener):
                             break
                         if sent and _reads_files_of_its_host(context):
                             break
@@ -197,11 +200,11 @@ class Pipeline:
                 except Exception:  # noqa: BLE001  it is raised again when it is the task's turn
                     break
                 sent.append(executor)
-                if context is not None and session is None:
+                if context is not None and opener is None:
                     if context.opened is None:  # the host is unreachable
                         break
-                    session = context.opened
-                    stack.enter_context(session.together())
+                    opener = context
+                    stack.enter_context(context.opened.together())
                 if task.register:
                     pending.add(task.register)
                 if self._must_await_result(executor):
@@ -273,6 +276,17 @@ def _are_independent(task: Task, spec: Spec, scope: Scope) -> bool:
         return False
     dependencies = [scope.uses(name) for name in names]
     return all(used is not None and task.register not in used for used in dependencies)
+
+
+def _shares_session(context: TaskContext, earlier: TaskContext) -> bool:
+    """Return whether two calls use one session, without starting another user's agent early."""
+    target, become = context.connection.target, context.connection.become
+    if (target, become) == (earlier.connection.target, earlier.connection.become):
+        return True
+    if earlier.opened is None or target != earlier.connection.target:
+        return False
+    may_share = become is None or become.user == earlier.opened.facts.get("user_id")
+    return may_share and context.session is earlier.opened
 
 
 def _reads_files_of_its_host(context: TaskContext) -> bool:

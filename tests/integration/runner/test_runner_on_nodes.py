@@ -195,3 +195,27 @@ def test_facts_of_a_hostile_node_run_nothing_on_the_controller(
     """)
     assert (recorder.exit_code, recorder.last()["stdout"]) == (0, node.name)
     assert not marker_file.exists()
+
+
+@pytest.mark.timeout(300)
+def test_become_user_follows_every_change_of_the_user(play: Play) -> None:
+    played = play(Path(__file__).with_name("become_user.yml").read_text(encoding="utf-8"))
+    assert played.exit_code == 0, played.last()
+
+
+def test_become_user_keeps_its_process_while_the_user_stays_the_same(play: Play) -> None:
+    played = play(
+        """
+        - &account {user: {name: steady, groups: adm}}
+        - &limits {copy: {dest: /etc/security/limits.d/steady.conf, content: "# none"}}
+        - {shell: echo $PPID, become: true, become_user: steady, register: before}
+        - *account
+        - *limits
+        - command: useradd -G adm bystander
+        - {command: id, become: true, become_user: bystander}
+        - {shell: echo $PPID, become: true, become_user: steady, register: after}
+        - shell: userdel bystander && userdel -r steady && rm /etc/security/limits.d/steady.conf
+        - assert: {that: before.stdout == after.stdout}
+        """
+    )
+    assert played.exit_code == 0, played.last()

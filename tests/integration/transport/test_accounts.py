@@ -149,3 +149,42 @@ def test_su_becomes_another_user_with_a_password(
 
 def test_becoming_the_login_user_reuses_its_session(pool: SessionPool, node: Any) -> None:
     assert pool.get(node.target, Become(node.user)) is pool.get(node.target)
+
+
+@pytest.mark.parametrize("client", ["openssh", "paramiko"])
+def test_requests_in_flight_run_once_and_in_order_when_roots_limits_change(
+    pool: SessionPool, account: Account, client: str
+) -> None:
+    target = dataclasses.replace(account("sudoer", sudoers="ALL=(ALL) ALL"), client=client)
+    session = pool.get(target, Become("root", password=PASSWORD))
+    limits, log = "/etc/security/limits.d/root.conf", "/root/limits.log"
+    commands = [
+        f"echo root - nofile 700 > {limits}",
+        f"ulimit -n >> {log}; echo root - nofile 600 > {limits}",
+        f"ulimit -n >> {log}",
+        f"cat {log}; rm {log} {limits}; false",
+        "echo never",
+    ]
+    with session.together():
+        replies = [session.submit(Request("shell", {"cmd": text}, chain=1)) for text in commands]
+    assert replies[3].result().result["stdout"].split() == ["700", "600"]
+    assert replies[4].result().dropped
+
+
+@pytest.mark.parametrize(
+    ("become", "command"),
+    [
+        (Become("root"), "userdel -r leaver"),
+        (None, "sudo userdel -r leaver"),
+    ],
+)
+def test_a_login_with_sudo_removes_a_user_that_has_an_agent(
+    pool: SessionPool, account: Account, shell: Shell, become: Become | None, command: str
+) -> None:
+    target = account("trusted", sudoers="ALL=(ALL) NOPASSWD: ALL")
+    shell("useradd -m leaver")
+    leaver = pool.get(dataclasses.replace(target, name="alias"), Become("leaver"))
+    result = pool.get(target, become).call(Request("command", {"cmd": command})).result
+    assert result["rc"] == 0, result
+    with pytest.raises(TaskFailed, match="no such user"):
+        leaver.call(Request("ping", {}))

@@ -194,6 +194,26 @@ def test_tasks_of_different_users_are_sent_separately(project: Project) -> None:
     assert chains(run) == [["one"], ["two"]]
 
 
+def test_another_users_agent_starts_only_after_earlier_replies(project: Project) -> None:
+    sessions = accepting(one=True)
+    users: list[str] = []
+    get = sessions.get
+
+    def recording_get(target: Target, become: Become | None = None) -> Any:
+        users.append(become.user if become else "login")
+        return get(target, become)
+
+    sessions.get = recording_get  # type: ignore[method-assign]
+    project.tasks(
+        """
+        - file: {path: one, state: touch}
+        - {ping: {}, become: true, become_user: nobody}
+        """,
+        sessions=sessions,
+    )
+    assert set(users) == {"login"}
+
+
 def test_a_variable_turns_pipelining_off(project: Project) -> None:
     run = project.tasks(
         """
