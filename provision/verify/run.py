@@ -26,6 +26,18 @@ if TYPE_CHECKING:
 
 AREAS = ("machine", "docker", "consul", "swarm")
 
+PYTEST_OPTIONS = (
+    # Ignore the pytest configuration of the current folder.
+    f"--rootdir={SUITE}",
+    *("-c", os.devnull),
+    *("-p", "no:cacheprovider"),
+    *("-p", "no:terminal"),
+    *("-p", "no:warnings"),
+    *("-p", "no:unraisableexception"),  # it would run ten garbage collections
+    *("-p", "no:pytest11.testinfra"),  # VerifyPlugin provides `host`
+    "--import-mode=importlib",
+)
+
 SETTLE_TIMEOUT = 30.0
 """Total seconds to wait for all checks to pass. A leader election is not a fault, and
 autopilot reports a restarted server as healthy only after ten seconds."""
@@ -178,15 +190,7 @@ def _arguments(
     arguments = [
         *(str(SUITE / f"test_{area}.py") for area in areas),
         *map(_test_argument, paths),
-        # Ignore the pytest configuration of the current folder.
-        f"--rootdir={SUITE}",
-        *("-c", os.devnull),
-        *("-p", "no:cacheprovider"),
-        *("-p", "no:terminal"),
-        *("-p", "no:warnings"),
-        *("-p", "no:unraisableexception"),  # it would run ten garbage collections
-        *("-p", "no:pytest11.testinfra"),  # VerifyPlugin provides `host`
-        "--import-mode=importlib",
+        *PYTEST_OPTIONS,
     ]
     if not paths:  # only users' own tests may need other plugins, whose import takes time
         arguments.append("--disable-plugin-autoload")

@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import itertools
 import json
+import os
 import re
+import subprocess
+import sys
+import tempfile
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import Path
@@ -13,13 +18,12 @@ from typing import Any
 
 import click
 
-from provision import grouping
+from provision import grouping, processes
 from provision.cli import play
 from provision.cli.context import Settings
 from provision.cli.deprecated.options import translated
 from provision.cli.password_options import take_passwords
 from provision.cli.testing.checkout import is_role
-from provision.cli.testing.node_tests import is_for_nodes
 from provision.cli.variables import parse_extra_vars
 from provision.cli.vault_passwords import vault_from
 from provision.cluster.commands.throwaway import ADDRESS_VARIABLES
@@ -29,6 +33,7 @@ from provision.machines.releases import release
 _COLLECTION_PLAYBOOK = re.compile(r"\w+\.\w+\.(?!ya?ml$)\w+")
 _OF_MODULES = ("unit", "units", "integration", "sanity")
 """The folders in tests/ in which roles test their own modules."""
+_COLLECTION_TIMEOUT = 120.0
 
 
 def play_options(common: Settings, arguments: Sequence[str]) -> dict[str, Any]:
@@ -167,15 +172,12 @@ def find_tests(
     if subject is not None and subject.is_dir():
         folder = subject / "tests"
         files = _test_files(folder)
-        selected = [
-            file
-            for file in files
-            if file.relative_to(folder).parts[0] not in _OF_MODULES or is_for_nodes(file, folder)
-        ]
+        of_modules = [file for file in files if file.relative_to(folder).parts[0] in _OF_MODULES]
+        selected = sorted({*files} - {*of_modules} | {*_for_nodes(of_modules, folder, note)})
         return [folder] if files and selected == files else selected
     for folder in dict.fromkeys([(subject or Path()).parent / "tests", Path("tests")]):
         files = _test_files(folder)
-        selected = [file for file in files if is_for_nodes(file, folder)]
+        selected = _for_nodes(files, folder, note)
         if others := [str(file) for file in files if file not in selected]:
             note(
                 f"skipping tests that use no node: {grouping.names(others)}; "
@@ -184,6 +186,30 @@ def find_tests(
         if selected:
             return selected if others else [folder]
     return []
+
+
+def _for_nodes(files: list[Path], folder: Path, note: Callable[[str], object]) -> list[Path]:
+    """Return the files that are meant for nodes, or all if pytest gives no answer."""
+    if not files:
+        return []
+    root = folder.resolve()
+    with tempfile.TemporaryDirectory(prefix="provision-test-") as scratch:
+        answer = Path(scratch, "answer.json")
+        paths = [root, answer, *(root / file.relative_to(folder) for file in files)]
+        # Code that runs on import must not reach the user's selected cluster.
+        no_cluster = {"PROVISION_CLUSTER": "not-yet-created", "ANSIBLE_INVENTORY": os.devnull}
+        with suppress(subprocess.TimeoutExpired):
+            processes.run(
+                [sys.executable, "-P", "-m", "provision.cli.testing.node_tests", *map(str, paths)],
+                env=os.environ | no_cluster,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                timeout=_COLLECTION_TIMEOUT,
+            )
+        if answer.exists():
+            return list(itertools.compress(files, json.loads(answer.read_bytes())))
+    note(f"all tests in {folder} run, because pytest cannot list them; select some with --tests")
+    return files
 
 
 def _test_files(folder: Path) -> list[Path]:

@@ -86,46 +86,97 @@ def test_role_uses_only_its_own_python_tests(
     assert find_tests(Path("playbooks/site.yml"), ()) == [Path("tests")]
 
 
-CONFTEST = """
-@pytest.fixture
-def page(host): ...
-@pytest.fixture(scope="session")
-def plan(): ...
-"""
+HELPERS = {
+    "tests/conftest.py": (
+        "@pytest.fixture(name='page')\ndef page_fixture(host): ...\n"
+        "@pytest.fixture\ndef plan(): ...\n"
+        "@pytest.fixture\ndef checks(checks): ...\n"
+        "import testinfra\n@pytest.fixture\ndef remote(): return testinfra.get_host('local://')\n"
+        "@pytest.fixture\ndef status(): run('provision status')\n"
+        "@pytest.fixture\ndef late(request): request.getfixturevalue('cluster')"
+    ),
+    "tests/helpers.py": "@pytest.fixture\ndef log(host): ...",
+    "tests/plugged.py": "@pytest.fixture\ndef journal(host): ...",
+    "tests/base.py": "class Base:\n def test_it(self, host): ...",
+    "tests/auto/conftest.py": "@pytest.fixture(autouse=True)\ndef ready(cluster): ...",
+    "tests/broken/conftest.py": "1 / 0\n@pytest.fixture(name='port')\ndef other(host): ...",
+}
+FOR_NODES = {
+    "method": "class TestWeb:\n def test_it(self, cluster): ...",
+    "named": "def test_it(page): ...",
+    "extended": "def test_it(checks): ...",
+    "usefixtures": "@pytest.mark.usefixtures('page')\ndef test_it(): ...",
+    "pytestmark": "pytestmark = pytest.mark.usefixtures('page')\ndef test_it(): ...",
+    "auto/plain": "def test_it(): ...",
+    "auto/raises": "1 / 0\ndef test_it(): ...",
+    "broken/plain": "def test_it(port): ...",
+    "testinfra": "import testinfra.utils",
+    "testinfra_fixture": "def test_it(remote): ...",
+    "command": "def test_it(): run(['provision', 'status'])",
+    "command_fixture": "def test_it(status): ...",
+    "imported": "from helpers import log\ndef test_it(log): ...",
+    "plugin": "pytest_plugins = ['plugged']\ndef test_it(journal): ...",
+    "inherited": "from . import base\nclass TestWeb(base.Base): ...",
+    "late": "def test_it(request): request.getfixturevalue('page')",
+    "late_fixture": "def test_it(late): ...",
+    "computed": "def test_it(request): request.getfixturevalue('pa' + 'ge')",
+    "syntax": "def test_it(host",
+    "missing_module": "import shop\n@shop.retry(3)\ndef test_it(page): ...",
+    "missing_fixture": "from helprs import log\ndef test_it(log): ...",
+    "missing_decorator": "import aio\n@aio.fixture\ndef job(host): ...\ndef test_it(job): ...",
+    "missing_base": "from bsae import Base\nclass TestWeb(Base): ...",
+    "raises": "open('written-by-the-playbook')\ndef test_it(page): ...",
+    "skips": "pytest.skip(allow_module_level=True)\ndef test_it(page): ...",
+}
+OF_THE_APPLICATION = {
+    "helper": "import helpers\ndef test_it(): ...",
+    "shop": "import shop\ndef connect(host): ...\ndef test_it(tmp_path, mocker): ...",
+    "shop_class": "import shop\nclass TestCart(shop.Case):\n def test_it(self): get('host')",
+    "settings": "import settings\ndef test_it(): ...",
+    "docstring": "'provision is not used here'",
+    "replaced": "def test_it(plan): ...",
+    "parameter": "@pytest.mark.parametrize('host', ['a'])\ndef test_it(host): ...",
+    "own_late": (
+        "@pytest.mark.parametrize('name', ['tmp_path'])\n"
+        "def test_it(request, name): request.getfixturevalue(name)"
+    ),
+}
+
+
+def write_tests(files: dict[str, str]) -> None:
+    for name, text in files.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(f"import pytest\n{text}\n")
+
+
+def test_only_tests_for_nodes_are_collected(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("settings.py").write_text("def connect(host): ...\nraise KeyError('DATABASE_URL')")
+    cases = FOR_NODES | OF_THE_APPLICATION
+    write_tests(HELPERS | {f"tests/{name}_test.py": text for name, text in cases.items()})
+    notes = []
+    selected = find_tests(Path("site.yml"), (), notes.append)
+    assert set(map(str, selected)) == {f"tests/{name}_test.py" for name in FOR_NODES}
+    assert "docstring_test.py" in str(notes)
+    assert find_tests(Path("site.yml"), ["tests"]) == ["tests"]
 
 
 @pytest.mark.parametrize(
-    ("text", "is_selected"),
-    [
-        ("class TestWeb:\n def test_it(self, cluster): ...", True),
-        ("def test_it(page): ...", True),
-        ("@pytest.mark.usefixtures('page')\ndef test_it(): ...", True),
-        ("import testinfra.utils", True),
-        ("def test_it(): run(['provision', 'status'])", True),
-        ("def test_it(host", True),
-        ("from helpers import log\ndef test_it(log): ...", True),
-        ("pytest_plugins = ['tests.helpers']\ndef test_it(log): ...", True),
-        ("from . import base\nclass TestWeb(base.Base): ...", True),
-        ("import helpers\ndef test_it(): ...", False),
-        ("import shop\ndef test_it(tmp_path): ...", False),
-        ("'provision is not used here'\ndef connect(host): ...", False),
-        ("def test_it(plan): ...", False),
-        ("@pytest.mark.parametrize('host, port', [])\ndef test_it(host, port): ...", False),
-    ],
+    ("conftest", "expected"), [("1 / 0", "tests/test_web.py"), ("import os; os._exit(0)", "tests")]
 )
-def test_only_tests_for_nodes_are_collected(tmp_path, monkeypatch, text, is_selected) -> None:
+def test_a_failed_collection_hides_no_test(tmp_path, monkeypatch, conftest, expected) -> None:
     monkeypatch.chdir(tmp_path)
-    Path("tests").mkdir()
-    Path("tests/conftest.py").write_text(CONFTEST)
-    Path("tests/test_web.py").write_text("def test_it(host): ...")
-    Path("tests/helpers.py").write_text("import helpers\n@pytest.fixture\ndef log(host): ...")
-    Path("tests/base.py").write_text("class Base:\n def test_it(self, host): ...")
-    Path("tests/test_other.py").write_text(text)
-    notes = []
-    expected = "tests" if is_selected else "tests/test_web.py"
-    assert find_tests(Path("site.yml"), (), notes.append) == [Path(expected)]
-    assert ("test_other.py" in str(notes)) != is_selected
-    assert find_tests(Path("site.yml"), ["tests"]) == ["tests"]
+    write_tests({"tests/conftest.py": conftest, "tests/test_web.py": "def test_it(host): ..."})
+    write_tests({"tests/test_shop.py": "def test_it(): ..."})
+    assert find_tests(Path("site.yml"), ()) == [Path(expected)]
+
+
+def test_collecting_does_not_see_the_selected_cluster(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PROVISION_CLUSTER", "production")
+    write_tests({"tests/test_it.py": "import os; os.mkdir(os.environ['PROVISION_CLUSTER'])"})
+    find_tests(Path("site.yml"), ())
+    assert {path.name for path in tmp_path.iterdir()} == {"not-yet-created", "tests"}
 
 
 def test_two_tests_in_one_folder_do_not_mix_their_reports(tmp_path: Path) -> None:
