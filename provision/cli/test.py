@@ -54,6 +54,7 @@ from provision.terminal import clean
     help="Program that runs the playbook.",
 )
 @click.option("--no-idempotence", is_flag=True, help="Run the playbook only once.")
+@click.option("--run-notest", is_flag=True, help="Also run tasks tagged notest or molecule-notest.")
 @click.option(
     "--tests",
     multiple=True,
@@ -90,6 +91,7 @@ def command(
     groups: tuple[str, ...],
     runner: str,
     no_idempotence: bool,
+    run_notest: bool,
     tests: tuple[str, ...],
     no_tests: bool,
     keep_on_failure: bool,
@@ -189,6 +191,7 @@ def command(
             needs_nodes=on is None,
             reports=folder,
             playbooks=playbooks,
+            runs_notest=run_notest,
             skipped_tags=() if playing.get("skip_tags") else configured.get("skip_tags", ()),
         )
         for note in notes:

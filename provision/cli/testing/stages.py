@@ -9,8 +9,9 @@ import re
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -40,6 +41,8 @@ CODE_QUALITY = "code-quality.json"
 _REPORTS = ("play.xml", "idempotence.xml", "verify.xml", CODE_QUALITY, "test.html")
 _SCENARIO_REPORT = re.compile(r"(play|idempotence|verify)-\d|step-[a-z_]+(-\d)?")
 _SKIPPED_TAGS = ("molecule-notest", "notest")
+_SKIPPED_TAG = re.compile(rf"(?<![\w-])({'|'.join(_SKIPPED_TAGS)})(?![\w-])".encode())
+_NO_TASKS = re.compile(r"\..*|node_modules|site-packages|proc|sys")
 _NO_WORK = ("gather_facts", "include_role", "include_tasks", "meta")
 
 EXIT_FAILED = 2
@@ -64,6 +67,7 @@ class Trial:
         needs_nodes: whether it is a failure if no task runs on a node.
         playbooks: the files or the role's folder among the arguments.
         skipped_tags: the tags that ansible.cfg skips, unless the arguments name others.
+        runs_notest: whether tasks tagged ``notest`` or ``molecule-notest`` run.
     """
 
     common: Settings
@@ -79,6 +83,7 @@ class Trial:
     reports: Path
     playbooks: Sequence[Path] = ()
     skipped_tags: Sequence[str] = ()
+    runs_notest: bool = False
 
     @property
     def is_plain(self) -> bool:
@@ -161,6 +166,10 @@ def reporting(trial: Trial) -> Iterator[CommandRecord]:
         except ProvisionError as error:
             if isinstance(error, DataError):  # `provision play` exits with 1 for a missing role.
                 error.exit_code = _EXIT_INVALID
+            may_need_tasks = error.exit_code in (EXIT_FAILED, _EXIT_CHANGED) and record.runs
+            if may_need_tasks and not trial.runs_notest and _mentions_skipped_tags(trial, record):
+                hint = "add --run-notest to run the skipped tasks tagged notest or molecule-notest"
+                error.hint = f"{error.hint}; or {hint}" if error.hint else hint
             record.error, record.exit_code = error.render(), error.exit_code
             raise
         finally:
@@ -224,8 +233,27 @@ def announce(text: str) -> None:
     heading(clean(text))
 
 
-def _skipping(trial: Trial, *tags: str) -> str:
-    return f"--skip-tags={','.join([*trial.skipped_tags, *_SKIPPED_TAGS, *tags])}"
+def _skipping(trial: Trial, *tags: str) -> list[str]:
+    skipped = [*trial.skipped_tags, *(() if trial.runs_notest else _SKIPPED_TAGS), *tags]
+    return [f"--skip-tags={','.join(skipped)}"] if skipped else []
+
+
+def _mentions_skipped_tags(trial: Trial, record: CommandRecord) -> bool:
+    """Return whether the playbooks or their roles have a tag that the test skips.
+
+    Neither runner reports the tasks that tags leave out, so this searches the YAML files around
+    the playbooks and around the tasks that ran.
+    """
+    places = [Location.parse(task.location) for run in record.runs for task in _tasks(run)]
+    paths = [*trial.playbooks, *(Path(place.file) for place in places if place)]
+    folders = {path if path.is_dir() else path.parent for path in paths}
+    for folder, subfolders, names in chain.from_iterable(map(os.walk, {Path(), *folders})):
+        subfolders[:] = [name for name in subfolders if not _NO_TASKS.fullmatch(name)]
+        for file in (Path(folder, name) for name in names if name.endswith((".yml", ".yaml"))):
+            with suppress(OSError):
+                if file.is_file() and _SKIPPED_TAG.search(file.read_bytes()):
+                    return True
+    return False
 
 
 def _uses_ansible(trial: Trial) -> bool:
@@ -243,7 +271,7 @@ def play(
     """Run a playbook. It must have a task for one of the ``nodes``, unless they are None."""
     announce(f"Running {trial.title}")
     try:
-        code = trial.runner.play([_skipping(trial), *arguments], recorder)
+        code = trial.runner.play([*_skipping(trial), *arguments], recorder)
     finally:
         write_file(trial.reports / junit, junit_xml(recorder))
     if code and _uses_ansible(trial):
@@ -272,7 +300,7 @@ def play_again(
     """Run the playbook for the second time, and return a line per task that changed something."""
     announce(f"Running {trial.title} again, which must change nothing")
     code = trial.runner.play(
-        [_skipping(trial, "molecule-idempotence-notest"), *arguments], recorder
+        [*_skipping(trial, "molecule-idempotence-notest"), *arguments], recorder
     )
     if not code:  # For the reports, each change is a failure.
         for task in _tasks(recorder):

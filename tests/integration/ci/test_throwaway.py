@@ -85,12 +85,20 @@ def test_role_fails_with_its_mistake_and_passes_once_it_is_fixed(monkeypatch) ->
         assert "is not idempotent" in Path("reports/test.html").read_text()
 
         assert f"--on {kept}" in output
+        assert "--run-notest" not in output
 
         write("web/tasks/main.yml", FIX)
         output = provision("--cluster", kept, "test", "web", *PLAIN)
         assert "1 check passed" in output
         assert not leftovers(cluster_in(output.replace(kept, "")))
         assert provision("--cluster", kept, "ssh", "1", "cat /etc/page") == "hello\nhello\n"
+
+        write("web/tasks/main.yml", f"{FIX}  tags: notest\n- ping:\n")
+        once = ("test", "web", "--on", kept, "--plain", "--no-idempotence")
+        assert "add --run-notest" in provision(*once, expect=2)
+        assert "1 check passed" in provision(*once, "--run-notest")
+        write("web/tasks/main.yml", FIX)
+        provision("--cluster", kept, "ssh", "1", "rm /etc/page")
 
         programs = ansible_venv.program("ansible-playbook").parent
         monkeypatch.setenv("PATH", f"{programs}{os.pathsep}{os.environ['PATH']}")
