@@ -29,9 +29,10 @@ def raise_inotify(file: Path = INOTIFY) -> str | None:
         return None
     if current >= INOTIFY_NEEDED:
         return None
+    needs_sudo = os.geteuid() not in (0, file.stat().st_uid)
     try:
         processes.run(
-            [*(["sudo", "-n"] if os.geteuid() else []), "tee", str(file)],
+            [*(["sudo", "-n"] if needs_sudo else []), "tee", str(file)],
             input=str(INOTIFY_NEEDED).encode(),
             capture_output=True,
             check=True,

@@ -188,7 +188,7 @@ def _script(tests: Path, name: str, by_ansible: bool) -> str:
     environment |= dict(re.findall(r"^env/set/(\w+)/(.*)", aliases, re.MULTILINE))
     lines = [f"cd {_HOME}/test/integration", f"cat >inventory <<'END'\n{_inventory(python)}END"]
     if not by_ansible:
-        shim = f'#!/bin/sh\nexec {PROVISION} play "$@"\n'
+        shim = f'#!/bin/sh\nexec "{PROVISION}" play "$@"\n'
         lines.append(f"cat >{_HOME}/bin/ansible-playbook <<'END'\n{shim}END")
         lines.append(f"chmod +x {_HOME}/bin/ansible-playbook")
     if is_script:

@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import importlib.metadata
 import json
+import shlex
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -48,4 +49,4 @@ def test_the_command_names_the_python_of_an_inactive_environment(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
-    assert install_command("dask").startswith(f"{sys.executable} -m pip install ")
+    assert shlex.split(install_command("dask"))[:4] == [sys.executable, "-m", "pip", "install"]

@@ -53,9 +53,9 @@ class Remote(CommandLine):
     def shell(self, script: str) -> str:
         """Run a shell script in which `$P` is the provision command, and return its output."""
         result = subprocess.run(
-            ["bash", "-euc", script],
+            ["bash", "-euc", f'p() {{ "$0" -m provision "$@"; }}\n{script}', sys.executable],
             cwd=self.folder,
-            env={**os.environ, "P": f"{sys.executable} -m provision --cluster {self.cluster}"},
+            env={**os.environ, "P": f"p --cluster {self.cluster}"},
             capture_output=True,
             text=True,
             timeout=300,

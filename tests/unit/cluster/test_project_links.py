@@ -39,6 +39,10 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path / "fresh")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.delenv("PROVISION_DIR", raising=False)
+    # Without a state, `down` would look for this machine's own containers.
+    monkeypatch.setattr("provision.machines.docker.driver.DockerDriver.check", lambda _: [])
+    monkeypatch.setattr("provision.machines.docker.driver.DockerDriver.machines", lambda *_: [])
+    monkeypatch.setattr("provision.machines.docker.driver.DockerDriver.cleanup", lambda *_: None)
     return tmp_path / "fresh"
 
 

@@ -83,9 +83,9 @@ def test_members_can_be_included_and_excluded(call: Any, tmp_path: Path) -> None
     data = tar(GOOD)
     unpack(call, tmp_path, data, include=["top/bin"], extra_opts=["--strip-components=1"])
     assert [path.name for path in tmp_path.iterdir()] == ["bin"]
-    unpack(call, tmp_path, data, exclude=["*/bin", "*link", "*hard"], mode="0600")
+    unpack(call, tmp_path, data, exclude=["*/bin", "*link", "*hard"], mode="0700")
     assert sorted(path.name for path in (tmp_path / "top").iterdir()) == ["read.me"]
-    assert (tmp_path / "top" / "read.me").stat().st_mode & 0o777 == 0o600
+    assert (tmp_path / "top" / "read.me").stat().st_mode & 0o777 == 0o700
     refused = unpack(call, tmp_path, data, extra_opts=["--transform=s/a/b/"])
     assert refused["failed"] and "--transform" in refused["msg"]
     assert "matches include" in unpack(call, tmp_path, data, include=["nothing"])["msg"]
