@@ -27,6 +27,7 @@ from tests.software import SOFTWARE
 
 FILE_ORDER = (
     "integration/cluster/test_every_command",
+    "integration/cluster/test_data",
     "integration/machines/virtualbox/",
     "integration/ci/test_workflows",
     "integration/faults/",

@@ -49,6 +49,8 @@ def give(operation: Operation, program: str, start: Collection[str] = ()) -> lis
             from provision.cluster.swarm import fatal_update
 
             fatal_update.repair(operation, crashed)
+            if not _troubles(operation, program):
+                restart.unlock_and_repair(operation)
             tried = {(node, "correct") for node in operation.view.managers}
             continue
         if expired := [trouble.node for trouble, cure in todo if cure == "renew"]:

@@ -109,6 +109,8 @@ def _repair_at_home(
     if incomplete := names(node for node in nodes if MISSING in (node.docker, node.consul)):
         software = "Docker and Consul" if any(node.consul != "-" for node in nodes) else "Docker"
         return "provision up", f"install {software} on {incomplete}"
+    if first and any(finding.reason == programs.FATAL_UPDATE for finding in findings):
+        return first.line, first.purpose  # An unlocked manager would only crash again.
     if locked := names(node for node in nodes if node.swarm == "locked"):
         return "provision swarm unlock", f"let {locked} back into the swarm"
     if network.ports.name in failed:

@@ -36,7 +36,7 @@ _FULL_MIB = 16
 
 FATAL_UPDATE = "a stored update of a service has no placement, which crashes the swarm's leader"
 _CORRECT_UPDATE = repairs.provision(
-    "bootstrap", to="correct that update, which keeps all services, secrets and volumes"
+    "bootstrap", to="correct that update, and keep all services, secrets and volumes"
 )
 
 _DAMAGED_LOG = re.compile(
