@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import io
+import json
 import os
 import subprocess
 import sys
+import tarfile
 from types import SimpleNamespace
 
 import pytest
@@ -85,3 +88,35 @@ def test_only_a_whole_archive_replaces_a_file_which_is_kept(tmp_path, pack):
     assert unpack(archive, file, file) == 0
     (kept,) = data.switch([str(file)], "now", False)
     assert (file.read_text(), (tmp_path / kept).read_text()) == ("saved", "present")
+
+
+def test_no_archive_is_made_of_files_that_cannot_be_restored(tmp_path, pack, monkeypatch):
+    with pytest.raises(OSError, match="not all of"):
+        pack(tmp_path / "source")
+    (tmp_path / "source/a").mkdir(parents=True)
+    with pytest.raises(OSError, match="was replaced"):
+        pack(tmp_path / "source", "rmdir source/a; touch source/a")
+    for script in ("echo tar: a: Read error >&2", "exit 2"):
+        monkeypatch.setattr(data, "TAR", ("sh", "-c", script))
+        with pytest.raises(OSError, match=r"^tar"):
+            pack(tmp_path / "source")
+
+
+@pytest.mark.parametrize("kind", [tarfile.DIRTYPE, tarfile.SYMTYPE])
+def test_an_archive_deletes_nothing_outside_its_own_files(tmp_path, kind):
+    (tmp_path / "other").touch()
+    top, last, archive = tarfile.TarInfo("top"), tarfile.TarInfo(data.REMOVED), io.BytesIO()
+    removed = json.dumps(["../other", "top/other"]).encode()
+    top.type, top.mode, top.linkname, last.size = kind, 0o700, str(tmp_path), len(removed)
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.addfile(top)
+        tar.addfile(last, io.BytesIO(removed))
+    assert bool(unpack(archive.getvalue(), "/top", tmp_path / "target")) == top.issym()
+    assert (tmp_path / "other").exists()
+
+
+def test_files_stay_in_place_if_nothing_was_unpacked(tmp_path):
+    (file := tmp_path / "file").touch()
+    with pytest.raises(FileNotFoundError):
+        data.switch([str(file)], "now", False)
+    assert file.exists()

@@ -37,8 +37,10 @@ from provision.cli.app import run
 from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.shape import Shape
+from provision.cluster.swarm.restart import NEEDS_RESTART, Outdated
 from provision.errors import MachineError, Unreachable
 from provision.machines.store import ClusterStore
+from provision.runner.events import HostFinished
 from provision.transport.session import Reply
 from tests.unit.safeguards.machines import Driver
 from tests.unit.safeguards.swarm import Swarm, refusal
@@ -63,6 +65,7 @@ class Lab:
         accidents: the tasks that started with other data than was written, or stopped unprepared.
         events: a line for each request to a machine.
         failing_checks: the names of the health checks that fail.
+        outdated: the names of the nodes whose Docker needs a restart after `up`.
         is_busy: whether containers write whenever the agent has run tar.
     """
 
@@ -70,7 +73,7 @@ class Lab:
         self.folder, self.tools, self.store = folder, tools, ClusterStore(folder / "state", "lab")
         self.machines, self.written, self.now = {}, defaultdict(set), 1.0
         self.starts, self.accidents, self.events, self.failing_checks = [], [], [], []
-        self.is_busy, self.consul = False, b"snapshot of the first state"
+        self.is_busy, self.outdated, self.consul = False, [], b"snapshot of the first state"
         self._hooks, self._lock, self._current, self._stdin = {}, threading.RLock(), None, None
         self._replace_outside(monkeypatch.setattr)
 
@@ -238,7 +241,10 @@ class Lab:
         def no_stream(*arguments, **options):
             raise refusal(501, "streams are not simulated")
 
-        locate, drivers = data._locate, {name: Driver(self, name) for name in ("fake", "static")}
+        locate, drivers = (
+            data._locate,
+            {name: Driver(self, name) for name in ("fake", "static", "docker")},
+        )
         patch("socket.socket.connect", lambda *_: pytest.fail("a connection left the simulation"))
         patch("os.fsync", lambda descriptor: None)
         patch(data, "open", open_file, raising=False)
@@ -386,8 +392,8 @@ class Lab:
                 machine.leave()
             case "docker_swarm", {"state": "remove"}:
                 del machine.swarm.rows["nodes"][args["node_id"]]
-            case "docker_swarm", _:
-                pass
+            case "docker_swarm" | "docker_swarm_info", _:
+                result["swarm_unlock_key"] = "SWMKEY-1-simulated"
             case _:
                 raise MachineError(f"{module} is not simulated")
         self.sleep(0)
@@ -436,7 +442,13 @@ class Lab:
             self.consul = content.partition(b"\n")[2]
         return self.consul
 
-    def _play(self, playbooks, inventory, options, **_):
+    def _play(self, playbooks, inventory, options, subscribers, **_):
+        for name in self.outdated if playbooks == ["install"] else ():
+            if options.extra_vars.get("docker_restart", True):
+                self.machines[name].restart_engine()
+            result = {"ansible_facts": {NEEDS_RESTART: True}}
+            for subscriber in (s for s in subscribers if isinstance(s, Outdated)):
+                subscriber(HostFinished(task_id=0, host=name, status="ok", result=result))
         self.happen(f"play {playbooks[0]} {options.limit or 'all'}")
         if playbooks == ["swarm"]:
             self._join(Cluster.open(self.store.root, next(iter(inventory.hosts)).partition("-")[0]))

@@ -208,6 +208,9 @@ class Machine:
 
     def shell(self, command, stdin=b""):
         """Run a command that works on this machine's own files. Other commands just succeed."""
+        if "RaftMembership/Join" in command:
+            self.swarm.rows["nodes"][self.node_id]["ManagerStatus"]["Addr"] = f"{self.address}:2377"
+            command = ""
         command = re.sub(r"(?<![\w/])/(?=(var/lib|run)/provision|etc/docker)", "./", command)
         if not re.search(
             rf"{re.escape(str(self.root))}|\./var|docker (st|save|load|ps|swarm)", command
@@ -256,7 +259,10 @@ class Machine:
                     "NodeID": self.node_id,
                 }
                 swarm |= (
-                    {"ControlAvailable": True, "Cluster": {"ID": self.swarm.id}}
+                    {
+                        "ControlAvailable": True,
+                        "Cluster": {"ID": self.swarm.id, "Spec": self.swarm.spec},
+                    }
                     if is_manager
                     else {}
                 )
@@ -267,7 +273,7 @@ class Machine:
                     "DockerRootDir": f"{self.root}/var/lib/docker",
                 }
             case ["swarm"]:
-                return {"Spec": {}}
+                return {"Spec": self.swarm.spec}
             case ["swarm", "init"]:
                 self.swarm = Swarm(self.lab.machines, self.read(LOG))
                 self.node_id = parse_identity(self.read(CERTIFICATE).encode()).node

@@ -20,7 +20,7 @@ class Swarm:
     """The image ``broken`` never starts, and the image ``job`` completes at once."""
 
     def __init__(self, machines, saved=None):
-        self.machines = machines
+        self.machines, self.spec = machines, {}
         self.id, self.rows = json.loads(saved or "0") or (
             secrets.token_hex(6),
             {k: {} for k in KINDS},

@@ -81,3 +81,22 @@ def test_new_data_goes_only_to_nodes_that_can_run_it(lab):
     lab[2].power(on=False)
     lab.deploy(db=DB)
     assert lab.place("shop_db") == 3
+
+
+@pytest.mark.parametrize(("name", "limit"), [("other", 100), ("file", 1)])
+def test_copies_with_other_names_or_too_large_to_compare_count_as_different(
+    lab, monkeypatch, name, limit
+):
+    monkeypatch.setattr("provision.agent.data._DIGEST_BYTES", limit)
+    lab[1].write(lab[1].path("data") / "file", "text")
+    lab[2].write(lab[2].path("data") / name, "text")
+    lab.refuse(lab.compose(db=DB), "several nodes have data")
+
+
+def test_a_copy_does_not_stand_in_for_a_last_node_that_is_down(lab):
+    lab.create_service("shop_db", "data")
+    lab.swarm.find("services", "shop_db")["Spec"]["Mode"]["Replicated"]["Replicas"] = 0
+    lab[3].power(on=False)
+    lab[1].put("data", "outdated")
+    assert "does not answer" in lab.run(lab.compose(db=DB), 2)
+    assert not lab.running()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import fcntl
+
 import pytest
 
 from tests.unit.safeguards.lab import DB
@@ -11,6 +13,7 @@ MOVE = "cluster home shop_db --move --node 3"
 
 def test_a_move_waits_for_the_last_write_and_keeps_all_other_files(shop):
     shop[3].put("data", "stray")
+    shop[3].write(f"{shop[3].path('data')}.provision-new/.complete/x", "of an interrupted move")
     assert "renamed" in shop.run(MOVE)
     assert shop.place("shop_db") == 3
     assert shop[2].rows("data") == shop.written["data"]
@@ -166,3 +169,25 @@ def test_replicas_and_unknown_services_get_no_home(lab):
         "x --node 1",
     ):
         lab.refuse(f"cluster home {arguments}", "there is no service")
+
+
+def test_a_copy_locks_its_node_and_is_on_the_disk_before_it_counts(shop):
+    def require_lock():
+        with (
+            (shop[3].root / "run/provision-volumes.lock").open() as file,
+            pytest.raises(BlockingIOError),
+        ):
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+
+    shop.events.clear()
+    with shop.at("node-3 ran tar", require_lock):
+        shop.run(MOVE)
+    steps = shop.seen("pack |'switch'|'mark'|ran sync")
+    assert ["ran sync" in step for step in steps] == [False, True] * 4
+
+
+def test_a_label_that_the_swarm_does_not_accept_at_once_is_sent_again(shop):
+    version = shop.swarm.rows["nodes"][shop[2].node_id]["Version"]
+    with shop.at("POST /nodes", lambda: version.update(Index=100)):
+        shop.run(MOVE)
+    assert shop.place("shop_db") == 3

@@ -5,8 +5,14 @@ from __future__ import annotations
 import pytest
 
 from provision.access.homes import constraints
+from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
+from provision.cluster.nodes import removal
+from provision.cluster.operation import Operation
+from provision.errors import UsageError
+from provision.report.command_output import CommandOutput
 from tests.unit.safeguards.lab import DB
+from tests.unit.safeguards.swarm import refusal
 
 REPLACE = "node replace 2 --yes"
 
@@ -158,3 +164,42 @@ def test_the_copy_stays_until_the_new_machine_has_all_of_it(shop):
     with shop.at("play swarm"):
         shop.run("bootstrap", 1)
     assert shop[2].rows("data") == shop.written["data"]
+
+
+def test_programs_lose_no_data_unless_they_approve_it(shop):
+    with shop.unchanged():
+        with (
+            Operation.open(shop.store.root, "lab", progress=print) as operation,
+            pytest.raises(UsageError, match="volume data"),
+        ):
+            removal.remove(operation, operation.cluster.node("2"))
+        losses = []
+        with pytest.raises(UsageError, match="volume data"):
+            replace(
+                shop.store.root,
+                "lab",
+                "2",
+                output=CommandOutput(),
+                copy=False,
+                approve=losses.extend,
+            )
+    assert "volume data" in losses[0]
+
+
+def test_no_node_is_replaced_while_the_services_are_unknown(shop):
+    def fail():
+        raise refusal(503, "deadline exceeded")
+
+    with shop.at("GET /tasks", fail):
+        shop.refuse(REPLACE, "no manager lists", 1)
+
+
+def test_the_copy_is_not_put_under_a_running_container_or_on_a_full_disk(shop, monkeypatch):
+    with shop.at("/volumes/create"):
+        shop.run(REPLACE, 1)
+    shop[2].start("early", "other").mounts[0]["Source"] = "data"
+    assert "is in use" in shop.run(REPLACE, 1)
+    shop[2].containers.clear()
+    monkeypatch.setattr("provision.cluster.data.volume_copy._RESERVE", 1 << 70)
+    assert "free on the new machine" in shop.run(REPLACE, 1)
+    assert not shop[2].rows("data")

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
 from provision.agent.survey.owner import MARK
 from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
+from provision.cluster.gate.caller import Caller, calling
+from provision.cluster.gate.other_project import Named, OtherProject
+from provision.cluster.survey.consent import Consent
+from provision.cluster.up import up
 from provision.errors import UsageError
+from tests.unit.safeguards.machines import Driver
 
 CHANGES = ("node remove 3 --yes", "node replace 3 --yes", "cluster home a_b --node 1", "bootstrap")
 REMOVALS = ("down --yes", "machine rm -y -f lab-node-3")
@@ -123,3 +129,33 @@ def test_a_removed_server_keeps_its_data_and_is_released(servers):
     servers.run("node remove 3 --yes")
     assert (servers.place("db"), servers[3].swarm, servers[3].read(MARK[1:])) == (3, None, None)
     assert mark(servers[2])["cluster"] == "lab"
+
+
+def test_stopped_containers_that_were_taken_over_are_only_forgotten(unformed, monkeypatch):
+    lab = unformed
+    disk = SimpleNamespace(
+        read=lambda path: (lab[1].read(path[1:]) or "").encode(), names=lambda path: []
+    )
+    monkeypatch.setattr("provision.cluster.down.DockerDriver", Driver)
+    monkeypatch.setattr(Driver, "disk", lambda *_: disk, raising=False)
+    lab.form(nodes=1, driver="docker")
+    lab[1].power(on=False)
+    lab.refuse("down --forget --yes", "cannot be forgotten")
+    mark(lab[1], taken_over=1, home="somebody@elsewhere:/state")
+    lab.refuse("down --yes", "was taken over")
+    lab.run("down --forget --yes")
+    lab.refuse("down --yes", "was taken over")
+    mark(lab[1], home=f"somebody@here:{lab.store.root}")
+    lab.run("down --yes")
+    assert not lab.machines
+
+
+def test_another_project_deletes_neither_backups_nor_nodes(lab, repository, monkeypatch):
+    other = OtherProject(lab.store, lab.folder, is_apart=True)
+    monkeypatch.setattr(OtherProject, "of", lambda store: other)
+    lab.refuse("cluster backup --keep-last 1", "belongs to the project")
+    with (
+        calling(Caller(Named(lab.store))),
+        pytest.raises(UsageError, match="belongs to the project"),
+    ):
+        up(lab.store.root, "lab", {"nodes": 2}, driver=None, consent=Consent(yes=True))

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import io
+import zipfile
+
 import pytest
 
+from provision.cluster.backups import contents
 from provision.cluster.data.restic import LastBackup
 from tests.unit.safeguards.lab import DB
 from tests.unit.safeguards.machines import CERTIFICATE
@@ -88,3 +92,22 @@ def test_the_data_of_a_locked_swarm_returns_and_present_files_are_kept(shop):
     assert "newer" in shop[2].renamed_rows("data")
     shop.deploy(db=DB)
     assert shop.place("shop_db") == 2
+
+
+def test_a_backup_of_servers_creates_no_machines(unformed):
+    unformed.form(nodes=1, driver="static")
+    unformed.run("cluster backup")
+    unformed.run("down --forget --yes")
+    unformed.refuse(REBUILD, "is from existing servers")
+
+
+def test_a_backup_writes_no_file_outside_the_clusters_directory(lab, repository):
+    lab.run("cluster backup")
+    lab.run("down --yes")
+    repository.fetch("latest", contents.INDEX, content := io.BytesIO())
+    with zipfile.ZipFile(content, "a") as index:
+        index.writestr("state/../outside", "")
+    tags = [contents.BACKUP, contents.COMPLETE]
+    repository.store(contents.INDEX, "lab", tags, lambda file: file.write(content.getvalue()))
+    lab.refuse(REBUILD, "unexpected file", 4)
+    assert not list(lab.folder.rglob("outside"))

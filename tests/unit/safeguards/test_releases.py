@@ -149,3 +149,13 @@ def test_prune_removes_only_builds_that_nothing_needs(lab):
     assert before - set(lab[3].images) == {unused}
     assert kept in lab[1].images
     assert "own" in lab[3].containers
+
+
+def test_a_migration_that_ends_after_its_deployment_is_not_repeated_either(lab):
+    once = {"deploy": {"restart_policy": {"condition": "none"}}}
+    lab.deploy(migrate={"image": "slow:1"} | once)
+    (task,) = lab.swarm.rows["tasks"].values()
+    task["Status"]["State"], task["DesiredState"] = "complete", "shutdown"
+    lab.deploy(migrate={"image": "job:2"} | once)
+    lab.run("deploy rollback shop")
+    assert len(lab.starts) == 2

@@ -12,7 +12,9 @@ from provision.cluster.operation import ConsulOperation, Operation
 from provision.cluster.swarm import restart
 from provision.errors import MachineError
 from provision.verify.checks import consul
+from tests.unit.safeguards.lab import DB
 from tests.unit.safeguards.machines import CERTIFICATE, LOG
+from tests.unit.safeguards.swarm import Swarm
 
 
 def restart_docker(lab, *numbers):
@@ -187,3 +189,42 @@ def test_consul_is_overwritten_only_when_there_is_a_way_back(unformed):
             backup.restore(operation, file)
     saved = {path.read_bytes() for path in lab.store.directory.glob("backups/*")}
     assert (lab.consul, saved) == (file.read_bytes(), {first, file.read_bytes()})
+
+
+def test_up_restarts_docker_only_if_it_may_and_saves_the_unlock_key_first(lab):
+    lab.outdated, lab.swarm.spec = ["lab-node-1"], {"EncryptionConfig": {"AutoLockManagers": True}}
+    lab.deploy(db=DB)
+    with lab.unchanged():
+        assert "docker_restart is off" in lab.run("up -e docker_restart=false")
+    secrets = {}
+    with lab.at("play docker lab-node-1", lambda: secrets.update(lab.store.read_secrets())):
+        lab.run("up -e docker_restart=true")
+    assert "SWMKEY-1-simulated" in secrets.values()
+    assert lab.place("shop_db") == 1
+
+
+def test_a_manager_that_takes_anothers_place_gets_neither_its_labels_nor_its_services(unformed):
+    lab = unformed
+    lab.form(managers=3)
+    lab.deploy(db=DB)
+    lab[1].entry["Labels"]["disk"] = "ssd"
+    lab.run("swarm backup file --node 1")
+    for machine in lab.machines.values():
+        machine.leave()
+    lab.run("swarm restore file --node 2 --yes")
+    assert (lab.place("shop_db"), lab[1].entry["Labels"]["disk"], lab[2].entry["Labels"]) == (
+        1,
+        "ssd",
+        {},
+    )
+    assert lab.swarm.rows["nodes"][lab[2].node_id]["ManagerStatus"]["Addr"] == "127.0.0.2:2377"
+    assert ["10000" in event for event in lab.seen("snapshot_interval")] == [False, True]
+
+
+def test_a_restore_removes_no_member_of_another_swarm(lab):
+    lab.run("swarm backup file")
+    lab[1].leave()
+    other = Swarm(lab.machines)
+    with lab.at("chown", lambda: lab[1].join(other, "manager")):
+        assert "instead of" in lab.run("swarm restore file --yes", 1)
+    assert len(other.rows["nodes"]) == 1
