@@ -13,7 +13,7 @@ import os
 import re
 import signal
 import threading
-from typing import Callable, Iterator, List, Optional
+from typing import Callable, Iterable, Iterator, List, Optional
 
 from provision.agent import login_state
 
@@ -50,12 +50,16 @@ def end() -> None:
 
 
 @contextlib.contextmanager
-def ended_on_demand(command: str = "") -> Iterator[bool]:
-    """Run a program that may change an account. Yield whether leases are held meanwhile."""
+def ended_on_demand(command: str = "", candidates: Iterable[str] = ()) -> Iterator[None]:
+    """Run a program that may change an account.
+
+    Parameters:
+        candidates: the paths at which the program is looked for.
+    """
     if _end_agents is None or os.geteuid() != 0:  # Only root gets these leases.
         if _end_agents is not None and re.search(r"\b(sudo|su|doas)\b", command):
             end()
-        yield False
+        yield
         return
     import fcntl  # few agents need it
 
@@ -81,8 +85,13 @@ def ended_on_demand(command: str = "") -> Iterator[bool]:
                 for path in filter(os.path.exists, PROGRAMS):
                     leases.append(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
                     fcntl.fcntl(leases[-1], _F_SETLEASE, fcntl.F_WRLCK)
+                leased = [os.fstat(descriptor) for descriptor in leases]
+            # Python stops all threads until its own child has opened the program.
+            for path in filter(os.path.exists, candidates):
+                if any(os.path.samestat(os.stat(path), info) for info in leased):
+                    end_and_release()
         except OSError:  # The file is in use, or its file system has no leases.
             end_and_release()
-        yield bool(leases)
+        yield
     finally:
         release()

@@ -45,8 +45,11 @@ def run(
     that inherit the pipes, and does not read what they write later.
     """
     name = command if isinstance(command, str) else " ".join(command)
-    with other_agents.ended_on_demand(name) as has_leases:
-        child = _start(command, cwd, stdin is not None, env, executable, has_leases)
+    program = executable or ("/bin/sh" if isinstance(command, str) else "".join(command[:1]))
+    folders = [""] if "/" in program else env.get("PATH", os.environ.get("PATH", "")).split(":")
+    candidates = (os.path.join(cwd or "", folder, program) for folder in folders)
+    with other_agents.ended_on_demand(name, candidates):
+        child = _start(command, cwd, stdin is not None, env, executable)
         return _finish(child, stdin, emit, name)
 
 
@@ -56,7 +59,6 @@ def _start(
     has_stdin: bool,
     env: Mapping[str, str],
     executable: Optional[str],
-    has_leases: bool,
 ) -> subprocess.Popen[bytes]:
     shell = isinstance(command, str)
     environment: Dict[str, str] = dict(os.environ, **env)
@@ -74,8 +76,6 @@ def _start(
             stderr=subprocess.PIPE,
             bufsize=0,
             start_new_session=True,
-            # Any function rules out vfork, which stops the agent while its child waits for a lease.
-            preexec_fn=os.getpid if has_leases else None,  # noqa: PLW1509
         )
         _running.add(child.pid)
     return child
