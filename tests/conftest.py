@@ -23,6 +23,8 @@ register_profiles()
 # Tests must not use the user's own clusters.
 STATE = tempfile.mkdtemp(prefix="provision-tests-")
 os.environ["XDG_STATE_HOME"] = STATE
+os.environ.pop("PROVISION_CLUSTER", None)
+os.environ.pop("PROVISION_DIR", None)
 # These options are meant for this run, and not for the pytest inside `provision verify`.
 os.environ.pop("PYTEST_ADDOPTS", None)
 # Users' output is buffered, which changes its order and its errors.
