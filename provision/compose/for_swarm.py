@@ -5,9 +5,11 @@ Source: https://docs.docker.com/reference/compose-file/services/
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
 from typing import Any
 
 from provision.compose.build import build_secrets
@@ -15,6 +17,10 @@ from provision.compose.document import Document, merge
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.errors import DataError, did_you_mean
+
+SHARED_MEMORY = "/dev/shm"  # nosec B108 - a path in the container
+IMPLIED_KEY = "x-\0implied"
+"""The key of a translated service that holds its ``Implied``."""
 
 _BELOW_DEPLOY = {
     "cpus": ("resources", "limits", "cpus"),
@@ -24,12 +30,31 @@ _BELOW_DEPLOY = {
     "scale": ("replicas",),
 }
 _WITHOUT_EFFECT = ("attach", "depends_on", "develop", "expose", "profiles")
-_SHARED_MEMORY = "/dev/shm"  # nosec B108 - a path in the container
 _CONDITIONS = {
     "service_started": "started",
     "service_healthy": "healthy",
     "service_completed_successfully": "completed",
 }
+
+
+@dataclass(slots=True)
+class Implied:
+    """The effects of those settings of a service that a running one may have ignored.
+
+    Parameters:
+        alias: its ``container_name``.
+        runs_once: its restart condition comes from ``restart: "no"``, or from being awaited.
+        restarts_on_failure: its restart policy comes from ``restart: on-failure``.
+        is_awaited: another service waits for its end.
+        deploy: that section without these effects.
+    """
+
+    alias: str = ""
+    has_shm_size: bool = False
+    runs_once: bool = False
+    restarts_on_failure: bool = False
+    is_awaited: bool = False
+    deploy: Mapping[str, Any] = field(default_factory=dict)
 
 
 def with_profiles(document: Document, active: Collection[str], mistakes: Mistakes) -> Document:
@@ -64,18 +89,22 @@ def _sources(services: Section, kind: str) -> set[str | None]:
 def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, dict[str, str]]:
     """Change the document in place, and return ``Stack.dependencies``."""
     services, networks = document.parts["services"], document.parts["networks"]
-    needs: dict[str, dict[str, str]] = {}
+    needs: dict[str, dict[str, str]] = {name: {} for name in services.names()}
     for name, service in services.sections():
-        with mistakes.collect():
-            needs[name] = _dependencies(service, services.names())
-    with mistakes.collect():
-        _refuse_cycle(needs, services)
+        with _ignoring_mistakes(document.warnings):
+            needs[name] = _dependencies(service, services.names(), document.warnings)
+    _break_cycles(needs, services, document.warnings)
+    awaited = {name for own in needs.values() for name in own if own[name] == "completed"}
     for name, service in services.sections():
         settings = services.raw(name)
-        for rewrite in (_resources, _memory_mounts, _alias):
+        implied = settings[IMPLIED_KEY] = Implied(is_awaited=name in awaited)
+        for rewrite in (_resources, _tmpfs):
             with mistakes.collect():
                 rewrite(service, settings)
-        _restart(settings, must_end=any(own.get(name) == "completed" for own in needs.values()))
+        for imply in (_shared_memory, _alias):
+            with _ignoring_mistakes(document.warnings):
+                imply(service, settings, implied)
+        _restart(settings, implied)
         for key in _WITHOUT_EFFECT:
             settings.pop(key, None)
     for name, network in networks.sections():
@@ -88,33 +117,59 @@ def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, d
     }
 
 
-def _dependencies(service: Section, names: Collection[str]) -> dict[str, str]:
+@contextmanager
+def _ignoring_mistakes(warnings: list[str]) -> Iterator[None]:
+    """Turn an error into a warning, for settings in which earlier releases accepted anything."""
+    try:
+        yield
+    except DataError as error:
+        hint = f"; {error.hint}" if error.hint else ""
+        warnings.append(f"{error.at}: {error.message}, so that is ignored{hint}")
+
+
+def _dependencies(service: Section, names: Collection[str], warnings: list[str]) -> dict[str, str]:
     conditions = {}
     for name, entry in service.section("depends_on").sections():
-        entry.allow_only(("condition", "required", "restart"))
-        condition = _CONDITIONS[entry.choice("condition", _CONDITIONS) or "service_started"]
-        if name in names:
-            conditions[name] = condition
-        elif condition != "started" and entry.flag("required") is not False:
-            raise DataError(
-                f"{service.name} waits for '{name}', which is not deployed",
-                at=entry.at,
-                hint=did_you_mean(name, names) or "add that service, or select its --profile",
-            )
+        with _ignoring_mistakes(warnings):
+            entry.allow_only(("condition", "required", "restart"))
+        with _ignoring_mistakes(warnings):
+            condition = _CONDITIONS[entry.choice("condition", _CONDITIONS) or "service_started"]
+            if name in names:
+                conditions[name] = condition
+            elif entry.flag("required") is not False:
+                raise DataError(
+                    f"{service.name} depends on '{name}', which is not in this deployment",
+                    at=entry.at,
+                    hint=did_you_mean(name, names)
+                    or "select its --profile, or add `required: false` if another stack has it",
+                )
     return conditions
 
 
-def _refuse_cycle(needs: dict[str, dict[str, str]], services: Section) -> None:
+def _break_cycles(needs: dict[str, dict[str, str]], services: Section, warnings: list[str]) -> None:
+    """Remove the weakest dependencies of each cycle, so that a migration still comes first."""
+    strength = list(_CONDITIONS.values()).index
+    while cycle := _cycle(needs):
+        weakest = min((needs[name][other] for name, other in pairwise(cycle)), key=strength)
+        dropped = {name: other for name, other in pairwise(cycle) if needs[name][other] == weakest}
+        for name, other in dropped.items():
+            del needs[name][other]
+        effects = ", and ".join(f"{name} does not wait for {dropped[name]}" for name in dropped)
+        warnings.append(
+            f"{services.section(cycle[0]).location('depends_on')}: these services depend on each "
+            f"other: {' -> '.join(cycle)}, so {effects}; remove one of their entries in depends_on"
+        )
     if all(condition == "started" for own in needs.values() for condition in own.values()):
         needs.clear()  # Nothing waits, so the order does not matter.
+
+
+def _cycle(needs: Mapping[str, Collection[str]]) -> list[str]:
+    """Return services that each depend on the next, with the first one again at the end, or []."""
     try:
         TopologicalSorter(needs).prepare()
     except CycleError as error:
-        raise DataError(
-            f"these services depend on each other: {' -> '.join(error.args[1])}",
-            at=services.section(error.args[1][0]).location("depends_on"),
-            hint="remove one of their entries in depends_on",
-        ) from None
+        return list(reversed(error.args[1]))
+    return []
 
 
 def _default(settings: dict[str, Any], keys: tuple[str, ...], value: Any) -> None:
@@ -130,12 +185,10 @@ def _resources(service: Section, settings: dict[str, Any]) -> None:
             _default(settings, keys, value)
 
 
-def _memory_mounts(service: Section, settings: dict[str, Any]) -> None:
+def _tmpfs(service: Section, settings: dict[str, Any]) -> None:
     settings.pop("tmpfs", None)
     mounts = list(service.items("volumes"))
-    has_shm = any(mount.get("target") == _SHARED_MEMORY for mount in mounts)
-    size = settings.pop("shm_size", None) and not has_shm and service.size("shm_size")
-    for text in (*service.texts("tmpfs"), *([f"{_SHARED_MEMORY}:size={size}"] if size else [])):
+    for text in service.texts("tmpfs"):
         target, _, words = text.partition(":")
         options = dict(word.partition("=")[::2] for word in words.split(",") if word)
         if others := options.keys() - {"size", "mode", "ro", "rw", "noexec", "nosuid", "nodev"}:
@@ -151,24 +204,37 @@ def _memory_mounts(service: Section, settings: dict[str, Any]) -> None:
         settings["volumes"] = mounts
 
 
-def _alias(service: Section, settings: dict[str, Any]) -> None:
+def _shared_memory(service: Section, settings: dict[str, Any], implied: Implied) -> None:
+    mounts = settings.get("volumes") or []
+    has_mount = any(mount.get("target") == SHARED_MEMORY for mount in mounts)
+    if size := settings.pop("shm_size", None) and not has_mount and service.size("shm_size"):
+        mount = {"type": "tmpfs", "target": SHARED_MEMORY, "tmpfs": {"size": size}}
+        settings["volumes"], implied.has_shm_size = [*mounts, mount], True
+
+
+def _alias(service: Section, settings: dict[str, Any], implied: Implied) -> None:
     if settings.pop("container_name", None):
+        implied.alias = service.text("container_name") or ""
         names = service.section("networks").names() or ["default"]
-        aliases = {name: {"aliases": [service.text("container_name")]} for name in names}
+        aliases = {name: {"aliases": [implied.alias]} for name in names}
         settings["networks"] = merge("networks", settings.get("networks"), aliases)
 
 
-def _restart(settings: dict[str, Any], *, must_end: bool) -> None:
+def _restart(settings: dict[str, Any], implied: Implied) -> None:
     restart, deploy = settings.get("restart"), settings.get("deploy") or {}
     if not isinstance(deploy, dict):
         return
     if restart in ("no", False, "always", "unless-stopped"):
         del settings["restart"]
+    implied.deploy, must_end, policy = deploy, implied.is_awaited, deploy.get("restart_policy")
+    implied.restarts_on_failure = policy is None and str(restart).startswith("on-failure")
     has_policy = "restart_policy" in deploy or "restart" in settings
     if not has_policy and (must_end or restart in ("no", False)):
         _default(settings, ("restart_policy", "condition"), "none")
+        implied.runs_once = True
     elif must_end and "restart_policy" in deploy:
         _default(settings, ("restart_policy", "condition"), "on-failure")
+        implied.runs_once = not (isinstance(policy, dict) and policy.get("condition"))
     may_end = restart in ("no", False) and not (has_policy or settings.get("ports"))
     if (must_end or may_end) and not str(deploy.get("mode")).endswith("job"):
         # To Swarm's updater, a task that ends has failed.

@@ -13,15 +13,20 @@ from provision.access.homes import constraints, replicas
 from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.preflight import lacking_features
+from provision.cluster.workloads.carry_over import UNTIL, is_carried_over
 from provision.compose.stack import Stack
 
 Row = Mapping[str, Any]
 
 
 def fit(
-    stack: Stack, view: ClusterView, nodes: Sequence[Row], warn: Callable[[str], None]
+    stack: Stack,
+    view: ClusterView,
+    nodes: Sequence[Row],
+    warn: Callable[[str], None],
+    running: Mapping[str, Row] | None = None,
 ) -> Stack:
-    """Return the stack as it can run. ``nodes`` are the swarm's."""
+    """Return the stack as it can run. ``nodes`` and the ``running`` Specs are the swarm's."""
     services = copy.deepcopy(stack.services)
     needs_ipvs = any(spec["EndpointSpec"].get("Mode") != "dnsrr" for spec in services)
     lacking = _without_ipvs(view) if needs_ipvs else []
@@ -30,7 +35,14 @@ def fit(
     adapted = []
     for spec, section in sections if is_lacking_everywhere else ():
         fits = not _ingress_ports(spec) or (replicas(spec) or 0) <= _places(spec, nodes)
-        if fits and "endpoint_mode" not in section.section("deploy"):
+        if not fits or "endpoint_mode" in section.section("deploy"):
+            continue
+        if _keeps_address(spec, (running or {}).get(spec["Name"])):
+            warn(
+                f"service {spec['Name']} keeps its virtual address, which does not answer without "
+                f"IPVS in the nodes' kernel, {UNTIL}"
+            )
+        else:
             adapted.append(spec["Name"])
             spec["EndpointSpec"]["Mode"] = "dnsrr"
             for port in _ingress_ports(spec):
@@ -50,6 +62,12 @@ def fit(
             )
         _fit_order(spec, nodes, warn)
     return replace(stack, services=services)
+
+
+def _keeps_address(spec: Row, old: Row | None) -> bool:
+    """Return whether a service has worked with mode vip. With a dead port, it never has."""
+    has_address = old is not None and old["EndpointSpec"].get("Mode") != "dnsrr"
+    return has_address and is_carried_over(spec) and not _ingress_ports(spec)
 
 
 def _without_ipvs(view: ClusterView) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -26,6 +27,7 @@ from provision.access.homes import (
     setting,
 )
 from provision.access.view import ClusterView, Finding
+from provision.cluster.swarm import pins
 from provision.cluster.swarm.homes import (
     allowed,
     at_home,
@@ -34,7 +36,9 @@ from provision.cluster.swarm.homes import (
     record,
     set_labels,
     tie,
+    update,
 )
+from provision.cluster.workloads.carry_over import is_carried_over
 from provision.compose.stack import Stack
 from provision.errors import UsageError
 from provision.terminal import clean
@@ -76,12 +80,25 @@ def choose(
     raise _unclear(service, own, f"several nodes have data of service {service}")
 
 
+def keeps_data(wanted: Spec, running: Spec | None) -> bool:
+    """Return whether a single replica without a home already writes to all the wanted data."""
+    if running is None or has_home(running) or replicas(running) not in (0, 1):
+        return False
+    return data_of(wanted).keys() <= data_of(running).keys()
+
+
 def _unclear(service: str, copies: Copies, reason: str) -> UsageError:
     return UsageError(
         f"nothing was changed, because {reason}, and these copies may be outdated:"
         + "".join(f"\n  {clean(line)}" for line in listing(copies)),
-        hint=f"run `provision cluster home {service} --node NODE` to choose one, which deletes "
-        f"nothing; or add the label `{SETTING}: {DISPOSABLE}` to the service",
+        hint=_how_to_choose(service),
+    )
+
+
+def _how_to_choose(service: str) -> str:
+    return (
+        f"run `provision cluster home {service} --node NODE` to choose one, which deletes "
+        f"nothing; or add the label `{SETTING}: {DISPOSABLE}` to the service"
     )
 
 
@@ -99,6 +116,7 @@ class Housing:
     progress: Callable[[str], None]
     chosen: dict[str, Home] = field(default_factory=dict)
     waiting: list[Finding] = field(default_factory=list)
+    _staying: dict[str, str] = field(default_factory=dict)
     _lost: list[str] = field(default_factory=list)
     _unrecorded: dict[str, tuple[Spec, bool]] = field(default_factory=dict)
 
@@ -111,16 +129,19 @@ class Housing:
         ):
             if home := self._home(spec):
                 self.chosen[home.service] = home
+            if home or spec["Name"] in self._staying:
                 self._warn_of_overlaps(spec)
         return replace(stack, services=list(map(self._placed, stack.services)))
 
     def _placed(self, spec: dict[str, Any]) -> dict[str, Any]:
         """Tie a service to its home, or else to that of the data which it only reads."""
         name, own = spec["Name"], self.chosen.get(spec["Name"])
+        if name in self._staying:
+            return self._pinned(spec)
         writers = [home for home in self.chosen.values() if set(home.data) & set(read_only(spec))]
         nodes = [own.node] if own else allowed(self.homes, spec)
         leader = next((home for home in writers if home.node in nodes), None)
-        if leader and not own and replicas(spec) in (0, 1):
+        if leader and not own and replicas(spec) in (0, 1) and self._may_follow(spec, leader):
             spec, nodes = deepcopy(spec), [leader.node]
             texts = [*constraints(spec), constraint(leader.service)]
             spec["TaskTemplate"].setdefault("Placement", {})["Constraints"] = texts
@@ -131,6 +152,21 @@ class Housing:
                     f"does not see what {home.service} writes"
                 )
         return at_home(spec) if own else spec
+
+    def _may_follow(self, spec: Spec, leader: Home) -> bool:
+        old = self.homes.specs.get(spec["Name"])
+        if not old or not is_carried_over(spec) or constraint(leader.service) in constraints(old):
+            return True
+        return self.homes.last_node(spec["Name"]) in ("", leader.node)
+
+    def _pinned(self, spec: Spec) -> dict[str, Any]:
+        """Keep a service on its node with one task at a time, until a home replaces the pin."""
+        hosts = {
+            node: (row.get("Description") or {}).get("Hostname", "")
+            for node, row in self.homes.entries
+        }
+        spec = {**at_home(spec), "TaskTemplate": pins.unpinned(spec)["TaskTemplate"]}
+        return pins.pinned(spec, {hosts[self._staying[spec["Name"]]]: 1}, set(hosts.values()))
 
     def apply(self) -> bool:
         """Record the planned homes, and return whether that has changed anything."""
@@ -147,7 +183,11 @@ class Housing:
         for name in untied:
             if name not in self._unrecorded:
                 tie(self.homes, name)
-        return bool(self._unrecorded or untied)
+        specs = self.homes.specs
+        loose = [name for name in self._staying if self._pinned(specs[name]) != specs[name]]
+        for name in loose * 2:  # The version that Swarm's rollback returns to needs the pin too.
+            update(self.homes.engine, "services", name, self._pinned)
+        return bool(self._unrecorded or untied or loose)
 
     def _home(self, spec: Spec) -> Home | None:
         name, homes, permitted = spec["Name"], self.homes, allowed(self.homes, spec)
@@ -174,7 +214,7 @@ class Housing:
             node = home.node
         else:
             copies = find_copies(self.view, data, measure=True)
-            if not (node := self._new_node(spec, data, copies, permitted)):
+            if not (node := self._first_node(spec, data, copies, permitted)):
                 return None
         self._say(
             f"note: service {name} has its home on {node}, and does not move away from "
@@ -200,6 +240,30 @@ class Housing:
         if home.node in copies:
             return shared.is_on(home.node, copies)
         return home.node in dict(self.homes.entries)
+
+    def _first_node(
+        self, spec: Spec, data: Sequence[str], copies: Copies, permitted: Sequence[str]
+    ) -> str:
+        """Return the node for a new home, or "". A service is not moved from data that it uses."""
+        name = spec["Name"]
+        last = self.homes.last_node(name)
+        can_stay = last in permitted and all(source in copies.get(last, data) for source in data)
+        if not (keeps_data(spec, self.homes.specs.get(name)) and (can_stay or not replicas(spec))):
+            return self._new_node(spec, data, copies, permitted)
+        with suppress(UsageError):
+            node = self._new_node(spec, data, copies, permitted)
+            if node == last or not can_stay:
+                return node
+        if can_stay:
+            self._staying[name] = last
+        self._say(
+            f"warning: service {name} stays {f'on {last}' if can_stay else 'stopped'}, and its "
+            f"home is still to be chosen, because its data differs between nodes; "
+            + _how_to_choose(name)
+        )
+        for line in listing(copies):
+            self._say(f"  {line}")
+        return ""
 
     def _new_node(
         self, spec: Spec, data: Sequence[str], copies: Copies, permitted: Sequence[str]

@@ -22,6 +22,7 @@ from provision.agent.docker.stack_specs import STACK_LABEL, differences, referen
 from provision.agent.docker.swarm import update_object
 from provision.agent.docker.task_ends import Ends, can_end
 from provision.agent.engine_api import Engine, segment
+from provision.cluster.swarm.pins import unpinned
 from provision.errors import UsageError
 
 FORMAT = 1
@@ -39,7 +40,7 @@ class Release:
 
     Parameters:
         parent: the number of the release that ran before it, or 0.
-        services: the Specs by name. They have networks by name, and no homes.
+        services: the Specs by name. They have networks by name, and no homes or pins.
         jobs: the services whose tasks have finished.
         others: the stack's services that were not in its files.
     """
@@ -86,7 +87,8 @@ class History:
     def live(self) -> dict[str, Spec]:
         """Return the stack's services in the form of a release."""
         networks = {row["Id"]: row["Name"] for row in self._engine.get("/networks")}
-        specs = [row["Spec"] for row in stack_objects(self._engine, "services", self._stack)]
+        rows = stack_objects(self._engine, "services", self._stack)
+        specs = [unpinned(row["Spec"]) for row in rows]
         for spec in specs:
             task = spec["TaskTemplate"]
             task.pop("ForceUpdate", None)

@@ -27,6 +27,7 @@ from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.operation import convert_no_answer
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.swarm.aftercare import start_stopped
+from provision.cluster.workloads.carry_over import carry_over
 from provision.cluster.workloads.fitting import fit
 from provision.cluster.workloads.housing import Housing, needs_home
 from provision.cluster.workloads.mounted_files import binds, with_mounted_files
@@ -110,11 +111,11 @@ def deploy(
         check_stack(stack, objects)
     with mistakes.collect(), SessionPool() as sessions, engine_errors():
         view = ready_view(cluster, engine, sessions)
-        stack = fit(stack, view, engine.get("/nodes"), lambda text: progress(f"warning: {text}"))
         if stack.sections and any(map(binds, stack.services)):
             stack = with_mounted_files(
                 stack, view, Homes.read(view, engine), progress, is_strict=not options.detach
             )
+        stack = _adapted(stack, view, engine, lambda text: progress(f"warning: {text}"))
     mistakes.raise_all()
     if options.check:
         return apply(cluster, stack, options, progress)
@@ -141,6 +142,18 @@ def deploy(
         elif history.is_settled and not result["changed"]:
             history.select(history.current, is_running=True)
     return result
+
+
+def _adapted(stack: Stack, view: ClusterView, engine: Engine, warn: Callable[[str], None]) -> Stack:
+    """Return the stack as it fits its running services and the nodes."""
+    running = History(engine, stack.name).live()
+    lasting = []
+    for name in running.keys() & {name for own in stack.dependencies.values() for name in own}:
+        tasks = engine.get("/tasks", {"filters": {"service": [name]}})
+        states = {task["Status"]["State"] for task in tasks}
+        if "running" in states and "complete" not in states:
+            lasting.append(name)
+    return fit(carry_over(stack, running, lasting, warn), view, engine.get("/nodes"), warn, running)
 
 
 def _note_running_jobs(stack: Stack, history: History, progress: Callable[[str], None]) -> None:

@@ -143,6 +143,32 @@ def test_different_copies_are_shown_and_never_guessed(shop):
     assert "--move" in shop.deploy("notes", elsewhere, expect=2)
 
 
+def test_a_running_service_with_several_copies_stays_until_its_home_is_chosen(shop):
+    for number in (1, 2):
+        shop.on(number, f"mkdir /srv/logs; seq {number} > /srv/logs/file")
+    document = notes("/srv/logs:/logs") | {"version": "3.8"}
+    shop.on(
+        1, f"echo '{json.dumps(document)}' | docker stack deploy --resolve-image never -c - log"
+    )
+    place = partial(writer_node, partial(shop.on, 1), "log_app")
+    node, task = eventually(place, "it runs"), shop.task("log_app")
+    assert f"stays on {node}, and its home is still to be chosen" in shop.deploy("log", document)
+    shop.deploy("log", document, "--exit-on-change")
+    assert shop.task("log_app") == task
+    document["services"]["app"]["command"] = "sleep 2d"
+    shop.deploy("log", document)
+    assert place() == node
+    shop("deploy rollback log")
+    assert place() == node
+    (other,) = {shop.node(1), shop.node(2)} - {node}
+    shop(f"cluster home log_app --node {other}")
+    assert "to be chosen" not in shop.deploy("log", document)
+    assert place() == other
+    shop("deploy rm --yes log")
+    for number in (1, 2):
+        shop.on(number, "rm -r /srv/logs")
+
+
 def test_it_waits_during_a_power_cut_while_a_service_of_other_origin_is_noticed(shop, customer):
     shop("node pause 1")
     create = "docker service create -d --no-resolve-image --stop-grace-period 1s --name stray"

@@ -47,7 +47,7 @@ def test_one_run_reports_all_mistakes():
 services:
   a: {image: "a:${A:?}", ports: ["127.0.0.1:1:1", x], env_file: none, comand: x, usr: x}
   b: {image: B, volumes: ["rows:/data"], stop_grace_period: 5, extends: b}
-  c: {build: ., depends_on: {c: {condition: service_healthy}}, mem_limit: 1k}
+  c: {build: ., mem_limit: 1k}
   d: {image: d, profiles: [other], env_file: unused}
 """
     with pytest.raises(DataError) as caught:
@@ -64,11 +64,49 @@ services:
         "not a duration",
         "refers to itself",
         "c has no image",
-        "depend on each other",
         "limits.memory",
     )
     assert [part for part in parts if part not in caught.value.render()] == []
     assert len(caught.value.others) == len(parts) - 1
+
+
+@pytest.mark.parametrize(
+    ("setting", "reason"),
+    [
+        ("depends_on: {db: {condition: service_healthy}}", "'db', which is not in this deployment"),
+        ("depends_on: [db]", "'db', which is not in this deployment"),
+        ("depends_on: {a: {condition: service_healthy}}", "a does not wait for a"),
+        ("depends_on: {b: {condition: healthy}}", "condition"),
+        ("depends_on: {b: {timeout: 3}}", "no 'timeout'"),
+        ("depends_on: b", "not a mapping"),
+        ("shm_size: plenty", "shm_size"),
+        ("container_name: [x]", "container_name"),
+    ],
+)
+def test_a_setting_that_was_always_accepted_is_ignored_with_a_warning(setting, reason):
+    text, warnings = "services: {b: {image: b}, a: {image: a, MORE}}", []
+    stack = read({"compose.yaml": text.replace("MORE", setting)}, warnings.append).stack
+    plain = read({"compose.yaml": text.replace("MORE", "")}).stack
+    assert (stack.services, stack.dependencies) == (plain.services, {})
+    (warning,) = warnings
+    assert reason in warning and "compose.yaml:1" in warning
+
+
+def test_cycles_lose_only_their_weakest_dependencies():
+    text = """
+services:
+  web: {image: a, depends_on: {migrate: {condition: service_completed_successfully}}}
+  migrate: {image: a, depends_on: {db: {condition: service_healthy}}}
+  db: {image: a, depends_on: [web]}
+  ping: {image: a, depends_on: {pong: {condition: service_healthy}}}
+  pong: {image: a, depends_on: {ping: {condition: service_healthy}, other: {required: false}}}
+"""
+    warnings = []
+    assert read({"compose.yaml": text}, warnings.append).stack.dependencies == {
+        "st_web": {"st_migrate": "completed"},
+        "st_migrate": {"st_db": "healthy"},
+    }
+    assert len(warnings) == 2
 
 
 def test_a_secret_of_a_build_stays_out_of_the_swarm():

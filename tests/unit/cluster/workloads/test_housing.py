@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
-from provision.access.homes import Copy, Home, data_of
+from provision.access.homes import Copy, Home, Homes, constraint, constraints, data_of
+from provision.cluster.workloads import housing
+from provision.cluster.workloads.carry_over import LABEL, READING
 from provision.cluster.workloads.housing import choose, needs_home
+from provision.compose.stack import Stack
 from provision.errors import UsageError
 from tests.unit.compose.support import load
 
@@ -62,3 +67,49 @@ def test_different_or_scattered_data_is_refused(other):
 def test_an_outdated_copy_is_no_home():
     copies = {"a": {"v": Copy(tokens=["old"])}, "b": {"v": Copy(tokens=["new"])}, "c": {}}
     assert [node for node in copies if Home("db", "a", "new", ["v"]).is_on(node, copies)] == ["b"]
+
+
+@pytest.fixture
+def plan(monkeypatch):
+    """Return the last Spec as it is placed, and the homes. ``old`` ran on b, and a has files."""
+
+    def plan(specs, old, copy_on_b):
+        copies = {"a": {"st_data": FULL}, "b": {"st_data": copy_on_b} if copy_on_b else {}}
+        monkeypatch.setattr(housing, "find_copies", lambda *_, **__: copies)
+        task = {"NodeID": "b", "CreatedAt": "", "Spec": {}}
+        task["Status"] = {"ContainerStatus": {"ContainerID": "1"}}
+        ready = {"Spec": {"Availability": "active"}, "Status": {"State": "ready"}}
+        nodes = [(n, {"ID": n, "Description": {"Hostname": n}, **ready}) for n in copies]
+        homes = Homes(SimpleNamespace(get=lambda *_: [task]), {}, {old["Name"]: old}, nodes)
+        planner = housing.Housing(None, homes, print)
+        placed = planner.plan(Stack("st", [], [], [], specs, [])).services[-1]
+        return placed, [home.node for home in planner.chosen.values()]
+
+    return plan
+
+
+@pytest.mark.parametrize("own", [FULL, EMPTY])
+def test_a_running_service_stays_on_its_node_without_a_home(plan, own, capsys):
+    spec = service(deploy="update_config: {order: start-first}")
+    placed, homes = plan([spec], spec, own)
+    assert (constraints(placed), homes) == (["node.hostname!=a"], [])
+    assert placed["UpdateConfig"]["Order"] == "stop-first"
+    assert "still to be chosen" in capsys.readouterr().out
+    assert plan([spec], placed, own) == (placed, [])
+
+
+def test_a_service_whose_copy_is_gone_goes_to_the_remaining_one(plan):
+    assert plan([service()], service(), None)[1] == ["a"]
+
+
+@pytest.mark.parametrize("old", [service(""), service(deploy="replicas: 2")])
+def test_no_copy_is_guessed_for_a_new_mount_or_the_last_replica(plan, old):
+    with pytest.raises(UsageError, match="several nodes have data"):
+        plan([service()], old, FULL)
+
+
+def test_a_running_reader_follows_its_data_only_with_new_tasks(plan):
+    reader = service("data:/d:ro") | {"Name": "st_reader"}
+    assert constraints(plan([service(), reader], reader, EMPTY)[0]) == []
+    changed = reader | {"Labels": {LABEL: READING}}
+    assert constraints(plan([service(), changed], reader, EMPTY)[0]) == [constraint("st_db")]
