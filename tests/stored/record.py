@@ -3,7 +3,7 @@
     python -m tests.stored.record RELEASE [PROGRAM]
 
 PROGRAM is the release's ``provision``; the default is the one next to this Python. The recording
-needs a Docker Engine and Vagrant, and runs one node at a time.
+needs a Docker Engine, Vagrant and restic, and runs one node at a time.
 """
 
 from __future__ import annotations
@@ -17,19 +17,25 @@ import sys
 from pathlib import Path
 
 from provision.access.consul_tokens import ConsulTokens
+from provision.cluster.data.restic import Repository
 from provision.located import plain_yaml
 from provision.machines import ssh_files
 from provision.machines.docker.engine import Engine
 from provision.machines.docker.node_image import NodeImages
 from tests.stored.recordings import (
+    BACKUP,
     CLUSTER,
+    CREATE_IMAGE,
     DATA,
+    IMAGE,
     KEY,
     NETWORK,
     PASSPHRASE,
     ROOT,
+    STACK,
     STORE_DATA,
     VALUE,
+    VERSIONS,
 )
 
 NODE = f"{CLUSTER}-node-1"
@@ -42,6 +48,24 @@ PROJECT = f"""\
 name: {CLUSTER}
 networks: [{{name: backend, attachable: true}}]
 variables: {{team: blue, consul_source: distribution, docker_source: distribution}}
+"""
+
+COMPOSE = """\
+services:
+  db:
+    image: $IMAGE
+    command: [sh, -c, "echo $VERSION | tee -a /rows/log /files/log; trap exit TERM; sleep 9d& wait"]
+    volumes: ["/usr:/usr:ro", "rows:/rows", "/srv/files:/files", "./page:/page:ro"]
+    secrets: [password]
+    deploy: {endpoint_mode: dnsrr, labels: {provision.dump: cat /rows/log}}
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  migrate:
+    image: $IMAGE
+    command: ["true"]
+    volumes: ["/usr:/usr:ro"]
+    deploy: {endpoint_mode: dnsrr}
+volumes: {rows: {}}
+secrets: {password: {environment: VERSION}}
 """
 
 
@@ -75,7 +99,8 @@ class Release:
 
 
 def without_host_settings(text: str) -> str:
-    """Replace this machine's name servers and installation folder in Vagrant's settings."""
+    """Replace this machine's name servers, installation folder and unreachable package source."""
+    text = text.replace("download.docker.com", "packages.example")
     text = re.sub(r'"nameservers": "[^"]*"', '"nameservers": "192.0.2.53"', text)
     return re.sub(r'seccomp=[^"]*', "seccomp=/opt/provision/images/seccomp.json", text)
 
@@ -107,6 +132,27 @@ def record_cluster(release: Release) -> None:
     on_node("docker swarm ca --rotate --quiet --cert-expiry 170000h >/dev/null")
     release.run("docker", "consul", "backup", release.output / "consul.snap")
     release.run("docker", "swarm", "backup", release.output / "swarm.tar.gz")
+
+
+def record_stack(release: Release) -> None:
+    """Deploy two releases of a stack with a home, and record a backup of the whole cluster."""
+    on_node(f"mkdir /srv/files; {CREATE_IMAGE}")
+    (ROOT / "compose.yaml").write_text(COMPOSE)
+    for version in VERSIONS:
+        (ROOT / "page").write_text(f"{version}\n")
+        release.run("docker", "deploy", "stack", STACK, IMAGE=IMAGE, VERSION=version)
+    (cluster_folder("docker") / "group_vars" / "all" / "proxies.yml").unlink(missing_ok=True)
+    folder, password = ROOT / "repository", ROOT / "password"
+    password.touch(mode=0o600)
+    password.write_text(PASSPHRASE)
+    release.run("docker", "cluster", "backup", "-r", folder, "--password-file", password)
+    # restic's first key has the names of this machine and its user.
+    (first_key,) = (folder / "keys").iterdir()
+    options = (f"--host={CLUSTER}", "--user=user", f"--new-password-file={password}")
+    Repository(str(folder), PASSPHRASE).run("key", "add", *options)
+    first_key.unlink()
+    command = ["tar", "--owner=0", "--group=0", "-czf", release.output / BACKUP, folder.name]
+    subprocess.run(command, cwd=ROOT, check=True)
 
 
 def record_exports(release: Release) -> None:
@@ -157,6 +203,7 @@ def main(name: str, program: str = str(Path(sys.executable).with_name("provision
         release.output.mkdir()
         (ROOT / "provision.yaml").write_text(PROJECT)
         record_cluster(release)
+        record_stack(release)
         record_exports(release)
         record_server(release)
         release.run("docker", "down", "--yes")

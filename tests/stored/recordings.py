@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -22,6 +23,26 @@ SECRET = "recorded-secret"
 """The name of a secret in the swarm."""
 
 STORE_DATA = f"printf {VALUE} | docker secret create {SECRET} -"
+
+IMAGE = "127.0.0.1:9/shell:1"
+"""An image with nothing but links into /usr, which its services mount from their node."""
+
+CREATE_IMAGE = (
+    'cd "$(mktemp -d)" && ln -s usr/bin usr/lib usr/lib64 . && '
+    f"tar -c bin lib lib64 | docker import - {IMAGE}"
+)
+
+BACKUP = "cluster-backup.tar.gz"
+WITH_BACKUP = [release for release in RELEASES if (DATA / release / BACKUP).exists()]
+
+STACK, VERSIONS = "shop", ("one", "two")
+"""The stack in a cluster backup, and the text that each of its releases has in several places."""
+
+
+def unpack_backup(release: str, folder: Path) -> Path:
+    """Write the restic repository of a release into a folder, and return its path."""
+    subprocess.run(["tar", "-xzf", DATA / release / BACKUP, "-C", folder], check=True)
+    return folder / "repository"
 
 
 def files(release: str, workspace: str) -> dict[str, str]:

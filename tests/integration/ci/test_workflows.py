@@ -24,6 +24,8 @@ FILES = {
     "site.yml": f"- {{hosts: all, tasks: {TASKS}}}",
     "roles/web/tasks/main.yml": TASKS,
     "roles/web/tests/test_web.py": "def test_page(host): assert host.file('/etc/page').exists",
+    "molecule/default/molecule.yml": "platforms: [{name: instance, image: 'debian:12'}]",
+    "molecule/default/converge.yml": f"- {{hosts: all, tasks: {TASKS}}}",
     "tests/test_shop.py": "import the_application",
     "shop/Dockerfile": "FROM scratch\nCOPY Dockerfile /\n",
     "compose.yaml": "services: {web: {build: shop, deploy: {replicas: 0}}}",

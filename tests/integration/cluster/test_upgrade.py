@@ -24,7 +24,7 @@ from tests import forked
 from tests.integration.cluster.conftest import CommandLine
 from tests.integration.conftest import image_with_docker, print_progress
 from tests.stored import recordings
-from tests.stored.recordings import DATA, KEY, SECRET, STORE_DATA, VALUE
+from tests.stored.recordings import DATA, KEY, SECRET, STACK, STORE_DATA, VALUE, VERSIONS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -161,6 +161,34 @@ def test_a_cluster_of_d951c54f_is_upgraded(lab: CommandLine) -> None:
 
 def test_a_cluster_of_ba4b41a_is_rebuilt_from_its_state_and_backups(lab: CommandLine) -> None:
     rebuild_recorded_cluster("ba4b41a", lab)
+
+
+@pytest.mark.parametrize("release", recordings.WITH_BACKUP)
+def test_a_cluster_backup_comes_back_with_its_homes_and_releases(
+    release: str, lab: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def words(*paths: str) -> list[str]:
+        return lab.run("deploy", "exec", f"{STACK}_db", "cat", *paths).stdout.split()
+
+    monkeypatch.setenv("RESTIC_REPOSITORY", str(recordings.unpack_backup(release, lab.folder)))
+    monkeypatch.setenv("RESTIC_PASSWORD", recordings.PASSPHRASE)
+    monkeypatch.setenv("RESTIC_CACHE_DIR", str(lab.folder / "cache"))
+    # The backup names a node image that only the recording machine had.
+    lab.run("up", "--driver", "docker", "--nodes", "1", *SOURCES)
+    (entry,) = json.loads(lab.run("cluster", "backups", "--json").stdout)
+    lab.run("cluster", "restore", "--yes", "--backup", entry["id"])
+    first, second = VERSIONS
+    assert lab.run("consul", "kv", "get", KEY).stdout.strip() == VALUE
+    assert words("/page", "/run/secrets/password") == [second, second]
+    (home,) = json.loads(lab.run("cluster", "home", "--json").stdout)
+    assert (home["service"], home["node"]) == (f"{STACK}_db", lab.node(1))
+
+    lab.run("deploy", "rollback", STACK)
+    assert words("/page", "/run/secrets/password") == [first, first]
+    for log in (words("/rows/log"), words("/files/log")):
+        assert (*log[:2], log[-1]) == (first, second, first)
+    assert json.loads(lab.run("cluster", "home", "--json").stdout) == [home]
+    lab.wait_until_healthy()
 
 
 def test_up_in_a_fresh_folder_links_to_the_ssh_config_and_the_inventory(tmp_path: Path) -> None:

@@ -134,7 +134,8 @@ def test_only_the_servers_of_earlier_releases_use_the_users_configuration(
     target = cluster.target(name)
     assert runners_target(cluster, name) == target
     # From 0.4.0 on, a port that the user did not name is left to the SSH configuration.
-    default_port = 22 if (release, workspace) == ("0.4.0", "static") else None
+    stores_port = workspace == "docker" or release in ("ba4b41a", "d951c54f", "0.2.0", "0.3.0")
+    default_port = None if stores_port else 22
     assert (target.address, target.user, target.port or default_port) == (
         endpoint.address,
         endpoint.user,
