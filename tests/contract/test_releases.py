@@ -5,13 +5,14 @@ The tests on clusters in tests/integration compare the remaining section, the ou
 
 from __future__ import annotations
 
+import json
 import re
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from tests.contract import local_outputs, python_api, surface
+from tests.contract import deployed, local_outputs, python_api, surface
 from tests.contract.contradictions import CONTRADICTIONS, Contradiction
 from tests.contract.facts import RELEASES, dump, load, records
 from tests.contract.promises import OF_CLUSTER, assert_kept
@@ -39,6 +40,12 @@ def test_a_record_is_complete_and_in_the_format_of_the_recorder(release: str) ->
     assert dump(load(text)) == text
     sections = {key[0] for key in load(text)}
     assert sections >= {*OF_RUNS, OF_CLUSTER, "command", "fixture", "module", "python", "role"}
+
+
+@pytest.mark.parametrize("release", records())
+def test_a_release_has_its_deployments_recorded(release: str) -> None:
+    stacks = json.loads((deployed.RECORDS / f"{release}.json").read_text())
+    assert stacks.keys() >= {"compose", "mesh", "swarm"}
 
 
 @pytest.mark.parametrize("entry", CONTRADICTIONS, ids=lambda entry: entry.mention)
