@@ -39,9 +39,10 @@ mkdir -p /var/lib/dbus
 ln -s /etc/machine-id /var/lib/dbus/machine-id
 
 # The login for nodes on which a role turns off root's. Hardening roles lock system accounts, and
-# an ID up to UID_MAX would change the IDs that new users get.
+# an ID up to UID_MAX would change the IDs that new users get. --system only leaves out subordinate
+# IDs; Debian 11 refuses SUB_UID_COUNT=0.
 groupadd --gid 60900 provision
-useradd --uid 60900 --gid 60900 -K UID_MAX=60900 -K SUB_UID_COUNT=0 -K SUB_GID_COUNT=0 \
+useradd --uid 60900 --gid 60900 --system -K SYS_UID_MAX=60900 \
     --no-log-init --create-home --shell /bin/bash --password '*' provision
 echo 'provision ALL=(ALL:ALL) NOPASSWD: ALL' > /etc/sudoers.d/provision
 chmod 0440 /etc/sudoers.d/provision

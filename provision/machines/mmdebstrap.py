@@ -198,9 +198,13 @@ def _in_memory(command: list[str]) -> list[str]:
 
 def _report_steps(stream: IO[bytes], tail: deque[str], progress: Progress) -> None:
     """Report mmdebstrap's steps, and keep its last lines for an error message."""
+    is_script = False  # mmdebstrap repeats a failed hook, which would displace the hook's error.
     for raw in stream:
         line = raw.decode(errors="replace").rstrip()
-        tail.append(line)
+        if line.startswith(("I: ", "W: ", "E: ")):
+            is_script = "command failed: chroot" in line
+        if not is_script:
+            tail.append(line)
         for beginning, step in _STEPS.items():
             if line.startswith(f"I: {beginning}"):
                 progress("", f"node image: {step}")
