@@ -26,14 +26,14 @@ def contents(folder):
 def pack(tmp_path, monkeypatch):
     """Return a function that archives a path, and runs a script just before the pause."""
 
-    def pack(source, script=":"):
+    def pack(source, script=":", tick=-1):
         def writers(*arguments):
             subprocess.run(["sh", "-ec", script], cwd=tmp_path, check=True)
             return []
 
         with (tmp_path / "archive").open("wb") as archive, monkeypatch.context() as patch:
             patch.setattr(data, "writers", writers)
-            patch.setattr(data, "_CLOCK_TICK", -1)
+            patch.setattr(data, "_CLOCK_TICK", tick)
             patch.setattr(sys, "stdout", SimpleNamespace(buffer=archive))
             data.pack([str(source)])
         return (tmp_path / "archive").read_bytes()
@@ -120,3 +120,11 @@ def test_files_stay_in_place_if_nothing_was_unpacked(tmp_path):
     with pytest.raises(FileNotFoundError):
         data.switch([str(file)], "now", False)
     assert file.exists()
+
+
+@pytest.mark.parametrize(("tick", "copies"), [(-1, 1), (3600, 2)])
+def test_the_pause_repeats_only_files_whose_time_stamp_may_hide_a_write(
+    tmp_path, pack, tick, copies
+):
+    (file := tmp_path / "file").write_text("unchanged content")
+    assert pack(file, tick=tick).count(b"unchanged content") == copies

@@ -72,3 +72,21 @@ def test_data_that_no_task_takes_is_kept_and_reported(engine: FakeEngine) -> Non
     (volume,) = restart.end()
     assert Path(volume["kept"], "rows").read_text() == "precious"
     assert restart.read() is None
+
+
+def test_the_data_passes_a_task_that_never_starts_and_stays_with_one_that_mounts_it(
+    engine: FakeEngine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (engine.create_task("b", running=False) / "from-the-image").touch()
+    restart.hand_over(0, ["a"])
+    folder = engine.create_task("c", running=True)
+    (mounts := engine.root / "mountinfo").write_text(f"1 1 8:1 /volumes/{'c' * 64}/_data /data")
+
+    def open_file(path: str, *arguments: Any, **options: Any) -> Any:
+        return (mounts if path.startswith("/proc/") else Path(path)).open(*arguments, **options)
+
+    monkeypatch.setattr(restart, "open", open_file, raising=False)
+    assert restart.hand_over(0, ["a", "b"]) == []
+    restart.begin({"node": "n", "tasks": []}, [])
+    assert [file.name for file in folder.iterdir()] == ["rows"]
+    assert engine.posts == []

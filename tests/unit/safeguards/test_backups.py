@@ -32,6 +32,7 @@ def back_up(lab, options=""):
 def test_a_backup_pauses_the_writers_of_its_data_and_restarts_nothing(shop):
     shop[2].start("helper", "data")
     shop[2].start("unrelated", "other")
+    shop[2].start("reader", "data").mounts[0]["ReadOnly"] = True
     paused, rows, shop.is_busy = set(), set(), True
 
     def note_pause():
@@ -97,7 +98,7 @@ def test_the_last_backup_of_lost_data_is_not_deleted(shop):
     shop[2].power(on=False)
     assert "does not answer" in shop.run("cluster backup --keep-last 1", 1)
     assert [name for name, is_complete in listed(shop).items() if is_complete] == [good]
-    shop.run(f"{RESTORE} --node 3")
+    shop.run("cluster restore --volume data --node 3 --yes")
     shop.run(shop.compose(db=DB))
     assert [task.machine.rows("data") for task in shop.running()] == [rows]
 
@@ -165,3 +166,5 @@ def test_a_restore_changes_only_the_volumes_that_it_names(lab):
     assert "which the backup lacks" in lab.run(f"{RESTORE} --node 3")
     assert (lab[3].rows("new"), lab[3].renamed_rows("new")) == (set(), {"stray"})
     assert lab.starts.count("shop_other") == 1
+    lab[3].lose("files")
+    lab.refuse("cluster restore --volume data --yes", "needs files, new")

@@ -66,7 +66,9 @@ def test_a_rebuild_brings_everything_back_and_repeats_no_restore(unformed):
 
 def test_a_copy_leaves_the_original_alone(shop):
     shop[2].entry["Labels"]["disk"] = "ssd"
-    shop.store.write_file(shop.store.directory / "host_vars/lab-node-2.yml", "color: red")
+    shop.store.write_file(
+        shop.store.directory / "host_vars/lab-node-2.yml", f"folder: {shop.store.directory}"
+    )
     backup = shop.run("cluster backup").partition("saved backup ")[2][:8]
     original = shop.swarm.dump()
     shop.run(f"--cluster copy {REBUILD} --backup {backup}")
@@ -75,7 +77,7 @@ def test_a_copy_leaves_the_original_alone(shop):
     assert shop.swarm.dump() == original
     assert shop.machines["copy-node-2"].entry["Labels"]["disk"] == "ssd"
     copy = type(shop.store)(shop.store.root, "copy")
-    assert (copy.directory / "host_vars/copy-node-2.yml").exists()
+    assert (copy.directory / "host_vars/copy-node-2.yml").read_text() == f"folder: {copy.directory}"
     assert copy.read_identity() != shop.store.read_identity()
     assert LastBackup.read(copy) is None
 
@@ -86,6 +88,9 @@ def test_the_data_of_a_locked_swarm_returns_and_present_files_are_kept(shop):
     for machine in shop.machines.values():
         machine.leave()
     shop[2].put("data", "newer")
+    with shop.at(" unpack"):
+        shop.run(REBUILD, 1)
+    shop.refuse("bootstrap", "is not finished")
     output = shop.run(REBUILD)
     assert "have to be deployed again" in output
     assert "renamed, if it has files" in output
