@@ -98,5 +98,7 @@ def test_a_copy_does_not_stand_in_for_a_last_node_that_is_down(lab):
     lab.swarm.find("services", "shop_db")["Spec"]["Mode"]["Replicated"]["Replicas"] = 0
     lab[3].power(on=False)
     lab[1].put("data", "outdated")
-    assert "does not answer" in lab.run(lab.compose(db=DB), 2)
+    lab.run(lab.compose(db=DB), 2)
     assert not lab.running()
+    lab[3].power(on=True)
+    assert lab.place("shop_db") == 3

@@ -100,13 +100,13 @@ def test_a_new_machine_gets_the_last_write_of_every_volume(lab):
     old.path("data").mkdir(parents=True)
     lab.deploy(db=DB)
     lab.create_service("plain", "files")
-    old.start("container", "own")
+    old.start("container", anonymous := "a" * 64)
     old.images["db:1"], old.entry["Labels"]["disk"] = "built here", "ssd"
     lab.run("node replace 3 --yes")
     assert lab[3] is not old
     assert not old.containers["container"].is_running
     assert (lab.place("shop_db"), lab.place("plain")) == (3, 3)
-    assert lab[3].rows("own") == lab.written["own"]
+    assert lab[3].rows(anonymous) == lab.written[anonymous]
     assert lab[3].entry["Labels"]["disk"] == "ssd"
     assert "db:1" in lab[3].read("loaded")
     service = lab.swarm.find("services", "plain")
@@ -203,3 +203,12 @@ def test_the_copy_is_not_put_under_a_running_container_or_on_a_full_disk(shop, m
     monkeypatch.setattr("provision.cluster.data.volume_copy._RESERVE", 1 << 70)
     assert "free on the new machine" in shop.run(REPLACE, 1)
     assert not shop[2].rows("data")
+
+
+def test_a_node_is_not_replaced_while_its_tasks_fail_elsewhere(lab):
+    lab.create_service("web")
+    lab[3].put("files", "row")
+    settings = lab.swarm.find("services", "web")["Spec"]["TaskTemplate"]["ContainerSpec"]
+    settings["Image"] = "broken"
+    assert "0 of 1 replicas" in lab.run("node replace 3 --yes --timeout 10", 1)
+    assert not lab.seen("destroy")

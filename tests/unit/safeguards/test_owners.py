@@ -13,6 +13,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.gate.caller import Caller, calling
 from provision.cluster.gate.other_project import Named, OtherProject
 from provision.cluster.survey.consent import Consent
+from provision.cluster.swarm import autolock
 from provision.cluster.up import up
 from provision.errors import UsageError
 from tests.unit.safeguards.machines import Driver
@@ -98,7 +99,9 @@ def test_down_names_the_data_and_keeps_the_state_until_all_machines_are_gone(sho
 def test_down_refuses_a_server_of_another_cluster_but_can_forget_it(servers):
     mark(servers[2], cluster="other", identity="other")
     servers.refuse("down --yes", "belongs to cluster 'other'")
-    servers.run("down --forget --yes")
+    with servers.store.lock():
+        servers.store.write_secrets(servers.store.read_secrets() | {autolock.KEY: "key"})
+    assert "unlock key" in servers.run("down --forget --yes")
     assert all(machine.swarm and mark(machine) for machine in servers.machines.values())
     assert not servers.store.directory.exists()
 
