@@ -212,3 +212,9 @@ def test_a_node_is_not_replaced_while_its_tasks_fail_elsewhere(lab):
     settings["Image"] = "broken"
     assert "0 of 1 replicas" in lab.run("node replace 3 --yes --timeout 10", 1)
     assert not lab.seen("destroy")
+
+
+def test_a_cluster_with_fewer_managers_keeps_its_machines(unformed):
+    unformed.form(managers=3)
+    unformed.run("up --managers 1 --yes")
+    assert [m.entry["Role"] for m in unformed.machines.values()] == ["manager", "worker", "worker"]

@@ -159,3 +159,22 @@ def test_a_migration_that_ends_after_its_deployment_is_not_repeated_either(lab):
     lab.deploy(migrate={"image": "job:2"} | once)
     lab.run("deploy rollback shop")
     assert len(lab.starts) == 2
+
+
+def test_a_service_gets_its_home_before_a_new_build_restarts_it(lab):
+    lab[3].images["db:1"], lab[3].untagged = "old", ["old"]
+    lab.create_service("shop_db", "data")
+    for machine in lab.machines.values():
+        machine.images["db:1"], machine.untagged = "new", ["old"]
+    nodes = lab.swarm.rows["nodes"]
+    nodes[lab[2].node_id] = nodes.pop(lab[2].node_id)  # New tasks now prefer node 2.
+    lab.deploy(db=DB)
+    assert lab.place("shop_db") == 3
+    previous = lab.swarm.find("services", "shop_db")["PreviousSpec"]["TaskTemplate"]
+    assert lab[3].images[previous["ContainerSpec"]["Image"]] == "old"
+
+
+def test_a_stack_that_the_swarm_would_refuse_changes_nothing(shop):
+    shop.create_service("shop_web")
+    shop.swarm.find("services", "shop_web")["Spec"]["Labels"].clear()
+    shop.refuse(shop.compose(db=DB | {"image": "db:2"}, web=WEB), "shop_web", 4)

@@ -132,9 +132,10 @@ def test_a_restored_swarm_starts_each_service_with_its_data(shop):
     for machine in shop.machines.values():
         machine.leave()
     shop[2].put("files", "outdated")
+    shop[1].path("files").mkdir(parents=True)
     shop.refuse(f"swarm restore {line}", "needs confirmation")
     with shop.at("play swarm"):
-        assert "lab-node-2 also has data" in shop.run(f"swarm restore {line} --yes", 1)
+        assert "but lab-node-2 also has data" in shop.run(f"swarm restore {line} --yes", 1)
     shop.run(f"swarm restore {line} --yes")
     assert (shop.place("shop_db"), shop.place("plain")) == (2, 3)
     assert len(shop.seen("tar .* -xz")) == len(shop.seen("/swarm/init")) == 1
@@ -228,3 +229,29 @@ def test_a_restore_removes_no_member_of_another_swarm(lab):
     with lab.at("chown", lambda: lab[1].join(other, "manager")):
         assert "instead of" in lab.run("swarm restore file --yes", 1)
     assert len(other.rows["nodes"]) == 1
+
+
+def test_an_interrupted_restore_accepts_only_the_workers_of_its_own_swarm(lab):
+    line = "swarm restore file --yes"
+    lab.run("swarm backup file")
+    lab[1].leave()
+    with lab.at("play swarm"):
+        lab.run(line, 1)
+    assert lab[2].node_id in lab.swarm.rows["nodes"]
+    lab[1].join(Swarm(lab.machines), "manager")
+    lab.refuse(line, "lab-node-1 (active, a manager")
+    (lab[1].root / CERTIFICATE).unlink()
+    lab.refuse(line, "lab-node-1 (active)")
+
+
+def test_a_restart_waits_for_a_task_that_has_no_other_node(lab):
+    lab.deploy(
+        web={"image": "web:1", "deploy": {"placement": {"constraints": ["node.role==manager"]}}}
+    )
+    lines = []
+    with Operation.open(lab.store.root, "lab", progress=lines.append) as operation:
+        restart.restart_engines(operation, ["lab-node-1"], "docker")
+        operation.cluster.use_settings(None, {"docker_restart": False})
+        with pytest.raises(MachineError, match="docker_restart is off"):
+            restart.require_allowed(operation.cluster, "lab-node-1", "a repair needs a restart")
+    assert any("waiting for shop_web.1 to run here" in line for line in lines)
