@@ -11,7 +11,8 @@ LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quie
 # Unit tests that start few or no processes.
 FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report templating verify)
 DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faults/test_fatal_update.py \
-	cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py
+	cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py \
+	cluster/test_upgrade.py::test_a_cluster_backup_comes_back_with_its_homes_and_releases
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
 WORKERS := 3
