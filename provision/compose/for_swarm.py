@@ -18,7 +18,7 @@ from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.errors import DataError, did_you_mean
 
-SHARED_MEMORY = "/dev/shm"  # nosec B108 - a path in the container
+SHARED_MEMORY = "/dev/shm"
 IMPLIED_KEY = "x-\0implied"
 """The key of a translated service that holds its ``Implied``."""
 
