@@ -6,10 +6,13 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from provision.resources import resource
 from tests.compat import ansible_venv
 
 
+@pytest.mark.timeout(1200)
 def test_ansible_lint_finds_nothing(tmp_path: Path) -> None:
     lint = ansible_venv.program("ansible-lint")
     folder = resource("playbooks")

@@ -6,6 +6,7 @@ exactly the predicted state. The model covers the values that `trees` generates.
 
 from __future__ import annotations
 
+import os
 import posixpath
 import time
 from dataclasses import astuple, dataclass, replace
@@ -400,9 +401,8 @@ def is_as_predicted(example, run):
         if step.returned.get("mode"):
             path = name_of(step.returned, "path" if example.module == "file" else "dest")
             inode, values = disk.get(path, follow=False), step.returned
-            if (int(values["mode"], 8), (values["uid"], values["gid"])) != (
-                inode.mode,
-                inode.owner,
-            ):
+            # The model gives the IDs 0 to the user who runs the tests.
+            owner = (inode.owner[0] or os.geteuid(), inode.owner[1] or os.getegid())
+            if (int(values["mode"], 8), values["uid"], values["gid"]) != (inode.mode, *owner):
                 return False
     return run.first.failed or run.check.changed == run.first.changed

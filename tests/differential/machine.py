@@ -83,6 +83,7 @@ class Machine:
 def this_machine(folder: Path) -> Iterator[Machine]:
     """Provide this machine. Examples must name only paths in a folder of the test."""
     command = [str(ansible_venv.program("python")), "-P", "-X", "utf8", str(SERVER)]
+    command = ["env", "LC_ALL=C.UTF-8", "LANGUAGE=", *command]  # Tests read its messages.
     with _machine(Target("localhost", connection="local"), command, folder) as machine:
         yield machine
 

@@ -98,6 +98,8 @@ def test_a_refused_hard_link_replaces_nothing(machine, world):
 @generated(40)
 @given(trees.symbolic_modes, st.sampled_from([file, folder]), st.integers(0, 0o7777))
 def test_symbolic_modes_agree(machine, world, mode, kind, bits):
+    if len(OWNERS) == 1:  # Only root can read the result of every mode.
+        mode += ",u+r" if kind is file else ",u+rx"
     args = {"path": world.path("f"), "mode": mode}
     readable = bits | (0o400 if kind is file else 0o500)
     compare(machine, world, Example("file", args, {"f": kind(mode=readable)}))

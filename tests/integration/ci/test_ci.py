@@ -74,7 +74,7 @@ class Job:
 @pytest.fixture(scope="module")
 def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     folder = tmp_path_factory.mktemp("ci")
-    uv = [sys.executable, "-m", "uv"]
+    uv = [sys.executable, "-m", "uv", "--system-certs"]
     build = [*uv, "build", "--quiet", "--sdist", "--out-dir", str(folder), str(ROOT)]
     subprocess.run(build, check=True)
     (archive,) = folder.glob("*.tar.gz")

@@ -4,6 +4,7 @@ The long tests in the folders beside this file cover the options and the failure
 """
 
 import json
+import os
 import shutil
 import socket
 import subprocess
@@ -200,6 +201,15 @@ def test_files_and_playbooks_reach_a_node(lab, tmp_path):
     lab("scp @1:/etc/motd motd")
     lab("machine scp motd @1:/root/motd")
     assert lab("ssh 1 cat /etc/motd") == lab("machine ssh @1 cat /root/motd")
+
+
+def test_a_folder_of_a_node_is_mounted(lab, tmp_path):
+    if not os.access("/dev/fuse", os.W_OK):  # Without udev, only root may use it.
+        assert (
+            "fuse"
+            in lab.run("machine", "mount", f"{lab.node(1)}:/root", str(tmp_path), expect=1).stderr
+        )
+        pytest.skip("not run, because this user cannot open /dev/fuse")
     lab(f"machine mount @1:/root {tmp_path}")
     try:
         assert lab.node(1) in (tmp_path / "motd").read_text()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -233,7 +234,7 @@ def test_a_folder_with_its_own_state_keeps_away_from_other_clusters(
     assert options_of_up("--cluster", "lab").workspace == store.root
     with pytest.raises(UsageError, match=r"has its own \.provision") as caught:
         remove("--cluster", "lab")
-    assert f"PROVISION_DIR={store.root}" in str(caught.value.hint)
+    assert f"PROVISION_DIR={shlex.quote(str(store.root))}" in str(caught.value.hint)
     Path(FILE).unlink()
     assert run(["use", "lab"]) == 0
     assert run(["machine", "ip", "1"]) == 0

@@ -11,7 +11,8 @@ import sys
 from pathlib import Path
 
 _SCRIPT = """\
-#!{python} -SE
+#!/bin/sh
+"exec" "{python}" "-SE" "$0" "$@"  # The first line cannot have a path with a space.
 import json, os, pathlib, sys, time
 folder = pathlib.Path({folder!r})
 command = [pathlib.Path(sys.argv[0]).name, *sys.argv[1:]]

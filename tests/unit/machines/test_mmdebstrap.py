@@ -93,6 +93,16 @@ def test_the_hint_begins_with_the_remedy(script: Path, line: str, remedy: str) -
     assert (caught.value.hint or "").startswith(remedy)
 
 
+def test_the_hint_shows_the_error_of_a_hook_instead_of_its_script(script: Path) -> None:
+    script.write_text(
+        "#!/bin/sh\nexec >&2; echo useradd: no range\n"
+        "echo E: setup failed: E: command failed: chroot; seq 50; echo E: failed; exit 1\n"
+    )
+    with pytest.raises(MachineError) as caught:
+        FakeImport().run()
+    assert caught.value.hint.endswith("useradd: no range\n  E: failed")
+
+
 def test_an_mmdebstrap_error_takes_precedence_over_an_import_error(script: Path) -> None:
     script.write_text("#!/bin/sh\nprintf half\nexit 7\n")
     with pytest.raises(MachineError, match="exit code 7"):
