@@ -16,6 +16,8 @@ PORT = 9090
 JOBS = ("node", "docker", "consul")
 """The sources of metrics on each node."""
 
+_ALERTS = {"node": "NodeLost", "docker": "DockerDown", "consul": "ConsulDown"}
+
 
 def jobs_of(node: Node) -> tuple[str, ...]:
     """Return the sources of metrics that a node has."""
@@ -100,9 +102,12 @@ def targets(prometheus: Node) -> Check:
     @check("monitoring.targets", "Prometheus gets metrics of every node, its Engine and its Consul")
     def metrics(view: ClusterView) -> Iterator[Finding]:
         missing = "it is missing in Consul's catalog" if view.has_consul else "it is not a target"
+        # An alert outlasts its cause until Prometheus evaluates the rules again.
+        firing = {(a.node, a.name) for a in alerts(view, prometheus) if a.state == "firing"}
         for node, jobs in health(view, prometheus).items():
             for job in jobs_of(prometheus):
-                if error := jobs.get(job, missing):
+                alert = f"{_ALERTS[job]} still fires" if (node, _ALERTS[job]) in firing else ""
+                if error := jobs.get(job, missing) or alert:
                     yield Finding(node, f"sends no metrics of {job} to Prometheus", error)
 
     return metrics

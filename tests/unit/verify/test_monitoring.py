@@ -87,3 +87,10 @@ def test_the_status_waits_for_the_first_metrics_of_a_new_target() -> None:
     assert monitoring.collected_health(view, NODES[0], 10, 0)["n1"] == {"node": ""}
     errors = monitoring.collected_health(ClusterView(NODES, NewTarget()), NODES[0], -1)
     assert errors["n1"] == {"node": monitoring.NOT_COLLECTED}
+
+
+def test_a_target_is_not_back_while_its_alert_still_fires():
+    alerts = {"n1/api/v1/alerts": {"data": {"alerts": [alert("DockerDown", "firing", node="n1")]}}}
+    view = ClusterView(NODES[:1], FakeNodes(PROMETHEUS | alerts))
+    (finding,) = monitoring.targets(NODES[0]).findings(view)
+    assert finding.reason == "DockerDown still fires"
