@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -15,7 +15,10 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
+from provision.access.task_history import by_replica
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
+from provision.agent.docker.task_ends import is_job
+from provision.agent.engine_api import Engine
 from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup, returning
@@ -31,6 +34,7 @@ from provision.cluster.swarm.state import (
 )
 from provision.errors import MachineError, UsageError
 from provision.machines.store import ClusterStore
+from provision.terminal import clean
 from provision.verify.checks.programs import FATAL_UPDATE, ask, trouble
 from provision.waiting import attempts
 
@@ -185,7 +189,9 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
     operation.progress(f"the previous state is saved in {file}")
     survey = look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
     if not loss.is_begun:
+        containers = survey.nodes[node.name].containers if node.name in survey.nodes else ()
         record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
+        record["tasks"] = [c.task for c in containers if c.task and c.is_running]
         operation.cluster.store.write_file(_record(operation), json.dumps(record))
         force_new_cluster(operation, node)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
@@ -203,8 +209,35 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         leave(operation, copy.node, loss.kept.identity.swarm)
     if names := remove_members(operation, node, is_discarded):
         operation.progress(f"removed from the swarm: {', '.join(names)}")
+    engine = operation.view.engine(node, "restart the services that the recovery has stopped")
+    for service in restart_interrupted(engine, record.get("tasks", ())):
+        operation.progress(clean(f"note: started service {service} again"))
     forget(operation)
     return file
+
+
+def restart_interrupted(engine: Engine, running: Collection[str]) -> list[str]:
+    """Restart the on-failure services whose tasks a recovery has stopped, and return their names.
+
+    Such a task may be reported as complete. Its container is deleted, so only the IDs of the tasks
+    that were ``running`` before tell it from one that has finished its work.
+    """
+    for _ in attempts(STEP_DOWN_TIMEOUT):
+        tasks = engine.get("/tasks")
+        if not any(t["ID"] in running and t["Status"]["State"] == "running" for t in tasks):
+            break
+    names = []
+    for service in engine.get("/services"):
+        spec, own = service["Spec"], [t for t in tasks if t.get("ServiceID") == service["ID"]]
+        policy = spec["TaskTemplate"].get("RestartPolicy") or {}
+        was_stopped = any(
+            task["ID"] in running and task["Status"]["State"] == "complete"
+            for task, *_ in by_replica(own)
+        )
+        if was_stopped and policy.get("Condition") == "on-failure" and not is_job(spec):
+            returning.replace_tasks(engine, spec["Name"])
+            names.append(spec["Name"])
+    return names
 
 
 def leave(operation: SwarmOperation, node: Node, swarm: str) -> None:
