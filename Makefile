@@ -9,7 +9,7 @@ PROVISION := $(VENV)/bin/provision
 LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quiet --no-header --no-emit-index-url \
 	--generate-hashes --universal --python-version 3.11
 # Unit tests that start few or no processes.
-FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report templating verify)
+FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report stacks templating verify)
 DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faults/test_fatal_update.py \
 	cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py \
 	cluster/test_upgrade.py::test_a_cluster_backup_comes_back_with_its_homes_and_releases

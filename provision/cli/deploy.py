@@ -143,8 +143,8 @@ def stack(
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections.
     """
-    from provision.cluster.workloads import builds, project, stacks, versions
     from provision.report.text import diff_lines
+    from provision.stacks import builds, project, stacks, versions
 
     build = build or build_on_manager
     if build and resolve_image != "never":
@@ -209,12 +209,12 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     come from the environment. With the PEM files TRAEFIK_CERTIFICATE and TRAEFIK_KEY, Traefik also
     serves HTTPS on port 443.
     """
-    from provision.cluster.workloads import examples, stacks
+    from provision.stacks import examples, project, stacks
 
     selected = examples.EXAMPLES[example]
 
     def run(cluster: Cluster) -> Cluster:
-        definition = stacks.read_stack(
+        definition = project.read_stack(
             example, examples.compose_files(selected), examples.variables(cluster)
         )
         options = stacks.DeployOptions(detach=detach, timeout=timeout)
@@ -237,7 +237,7 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
 
 
 def _show_example_commands(cluster: Cluster, name: str) -> None:
-    from provision.cluster.workloads import examples
+    from provision.stacks import examples
 
     node = next((node.name for node in cluster.nodes if node.availability == "active"), None)
     if node is None:
@@ -276,7 +276,7 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
     from provision.cluster.connections.engines import manager_of
-    from provision.cluster.workloads.stacks import remove
+    from provision.stacks.stacks import remove
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")

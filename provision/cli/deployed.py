@@ -28,7 +28,7 @@ def exclusively(
 ) -> Callable[[Cluster], T]:
     """Return a function that holds the stack's lock while it runs. A dry run needs none."""
     from provision.cluster.connections.engines import manager_of
-    from provision.cluster.workloads.stack_lock import locked
+    from provision.stacks.stack_lock import locked
 
     def run_locked(cluster: Cluster) -> T:
         with locked(manager_of(cluster)[1], stack, partial(progress, "")):
@@ -61,7 +61,7 @@ def _printer(check: bool) -> Callable[[str], None]:
 def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
     """List the last five versions of a stack that have worked."""
     from provision.cluster.connections.engines import engine_errors, manager_of
-    from provision.cluster.workloads.releases import History
+    from provision.stacks.releases import History
 
     with engine_errors():
         history = History(manager_of(open_cluster(ctx))[1], name)
@@ -107,8 +107,8 @@ def rollback(
     services get its images, settings, configs and secrets, and later services are removed. The data
     in volumes stays as it is.
     """
-    from provision.cluster.workloads.rollback import roll_back
-    from provision.cluster.workloads.stacks import DeployOptions
+    from provision.stacks.rollback import roll_back
+    from provision.stacks.stacks import DeployOptions
 
     def run(cluster: Cluster) -> int:
         options = DeployOptions(check=check, timeout=timeout)
@@ -135,8 +135,8 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
     Only the tags that deployments have given to builds are removed, with the stack's ended
     containers that still use them.
     """
-    from provision.cluster.workloads.releases import KEPT
-    from provision.cluster.workloads.rollback import prune
+    from provision.stacks.releases import KEPT
+    from provision.stacks.rollback import prune
 
     def run(cluster: Cluster) -> int:
         return prune(cluster, name, keep or KEPT, _printer(check), check=check)
@@ -162,7 +162,7 @@ def exec_(
     SERVICE is a name such as shop_db, or db if only one stack has it. Input, output and the exit
     code are those of COMMAND.
     """
-    from provision.cluster.workloads.docker_client import run_in_service
+    from provision.stacks.docker_client import run_in_service
 
     options = ["-it" if sys.stdin.isatty() and sys.stdout.isatty() else "-i"]
     options += [f"--user={user}"] if user else []

@@ -27,6 +27,6 @@ def command(ctx: click.Context, /, arguments: tuple[str, ...]) -> int:
       provision docker node inspect self --pretty
     """
     from provision.cluster.cluster import Cluster
-    from provision.cluster.workloads.docker_client import run_docker
+    from provision.stacks.docker_client import run_docker
 
     return run_docker(Cluster.open(settings(ctx).workspace, settings(ctx).cluster), arguments)

@@ -12,10 +12,12 @@ _FOLDERS = {
     "project": "project_file project_folders project_links project_roles project_schema workspace",
     "survey": "network_check node_faults preflight software versions",
 }
+_STACKS = """builds docker_client examples fitting housing mounted_files project releases rollback
+stack_lock stacks versions"""
 
 MOVED = {
     f"provision.cluster.{name}": f"provision.cluster.{folder}.{name.rpartition('.')[2]}"
     for folder, names in _FOLDERS.items()
     for name in names.split()
-}
+} | {f"provision.cluster.workloads.{name}": f"provision.stacks.{name}" for name in _STACKS.split()}
 """Maps each old name of a module to today's."""

@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 import pytest
 from hypothesis import currently_in_test_context, event
 
-from provision.cluster.workloads.stacks import read_stack
 from provision.compose import Stack
 from provision.errors import DataError
+from provision.stacks.project import read_stack
 from tests.differential.comparison import Difference
 from tests.differential.compose_files import VARIABLES, Files
 

@@ -20,9 +20,9 @@ from provision.cluster.project.project_file import FILE, read_project_file
 from provision.cluster.sharing import sealed
 from provision.cluster.sharing.exporting import export
 from provision.cluster.sharing.importing import import_cluster
-from provision.cluster.workloads import examples
 from provision.errors import DataError, UsageError
 from provision.machines.driver import Endpoint
+from provision.stacks import examples
 from provision.verify.checks.base import ClusterView
 from tests import forked
 from tests.unit.cluster.static_cluster import static_cluster

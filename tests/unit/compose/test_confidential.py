@@ -9,10 +9,10 @@ import pytest
 
 import provision.compose
 from provision.agent.docker.stack_specs import differences
-from provision.cluster.workloads.project import find_files, read_project
 from provision.compose.confidential import GuardedLocation
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.errors import DataError
+from provision.stacks.project import find_files, read_project
 
 from .support import container, load
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from provision.agent.docker.stack_specs import keep_earlier_sources
-from provision.cluster.workloads.stacks import read_stack
+from provision.stacks.project import read_stack
 
 from .support import load
 

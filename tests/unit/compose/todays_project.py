@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from provision.cluster.workloads.project import find_files, read_project
+from provision.stacks.project import find_files, read_project
 
 FILES = {
     ".env": 'export PASSWORD="two words" # for the database\nTAG=2\n',

@@ -52,7 +52,7 @@ survey.network_check.preflight survey.preflight.warn survey.versions.prepare sur
 survey.docker.request survey.docker.refuse survey.docker.changes
 commands.bootstrap.copy_to_new_nodes commands.bootstrap.trust_everywhere
 commands.bootstrap.reconcile consul.backup.reconcile consul.backup.record_issuer
-images.push.copy_to_new_nodes workloads.stacks.overlay_mtu workloads.fitting.lacking_features"""
+images.push.copy_to_new_nodes"""
 """Functions in ``provision.cluster`` that examine or set up what the machines do not have."""
 
 
@@ -269,6 +269,8 @@ class Lab:
                 [Finding(check.name, "fails", is_final=True)] * (check.name in self.failing_checks)
             ),
             "cluster.commands.first_aid.give": lambda *_: [],
+            "stacks.stacks.overlay_mtu": lambda *_: None,
+            "stacks.fitting.lacking_features": lambda *_: {},
             "agent.engine_api.Engine.fetch": fetch,
             "agent.engine_api.Engine.open": no_stream,
             "agent.survey.engine._is_running": lambda: True,

@@ -106,7 +106,7 @@ def test_five_releases_stay_with_their_secrets(lab):
 
 
 def test_the_releases_of_a_later_version_are_left_alone(shop, monkeypatch):
-    monkeypatch.setattr("provision.cluster.workloads.releases.FORMAT", 0)
+    monkeypatch.setattr("provision.stacks.releases.FORMAT", 0)
     shop.refuse("deploy prune shop", "later version")
 
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from provision.agent.engine_api import Engine
-from provision.cluster.workloads import stack_lock
+from provision.stacks import stack_lock
 
 WEB = {"image": "web:1"}
 NO_PROCESS = "99999999"

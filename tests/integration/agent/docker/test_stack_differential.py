@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from hypothesis import example, given
 
-from provision.cluster.workloads.stacks import read_stack
 from provision.errors import DataError
+from provision.stacks.project import read_stack
 from tests.differential.comparison import generated
 from tests.differential.compose_files import VARIABLES, Files, stacks
 from tests.differential.differences.compose import DIFFERENCES, IN_DEPLOYMENTS

@@ -13,8 +13,8 @@ import pytest
 
 from provision.agent.docker.connection import connect
 from provision.agent.task import ModuleTask
-from provision.cluster.workloads import stacks
 from provision.errors import TaskFailed
+from provision.stacks import stacks
 from tests.unit.agent.docker.fake_engine import FakeEngine
 from tests.unit.runner.harness import Project, Recorded
 

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from provision.access.homes import Copy, Home, Homes, constraint, constraints, data_of
-from provision.cluster.workloads import housing
-from provision.cluster.workloads.carry_over import LABEL, READING
-from provision.cluster.workloads.housing import choose, needs_home
 from provision.compose.stack import Stack
 from provision.errors import UsageError
+from provision.stacks import housing
+from provision.stacks.carry_over import LABEL, READING
+from provision.stacks.housing import choose, needs_home
 from tests.unit.compose.support import load
 
 VOLUMES = """

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from provision.access.homes import Homes
-from provision.cluster.workloads.mounted_files import with_mounted_files
-from provision.cluster.workloads.project import find_files, read_project
 from provision.errors import DataError
+from provision.stacks.mounted_files import with_mounted_files
+from provision.stacks.project import find_files, read_project
 
 EMPTY_NODE = SimpleNamespace(
     nodes=["n1"], for_each=lambda nodes, ask: ask("n1"), probe=lambda *_, action: []

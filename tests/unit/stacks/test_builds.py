@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from provision.cluster.workloads.builds import client_arguments
+from provision.stacks.builds import client_arguments
 
 SOCKET = "unix:///var/run/docker.sock"
 PROXY = "http://ann:sesame@proxy:3128"

@@ -12,12 +12,12 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.engine_api import Engine, EngineError
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
-from provision.cluster.workloads import stacks
-from provision.cluster.workloads.releases import History, Release, Spec, image_of
-from provision.cluster.workloads.versions import Versions, version_name
 from provision.compose.names import PREDEFINED_NETWORKS
 from provision.compose.stack import Stack
 from provision.errors import UsageError
+from provision.stacks import stacks
+from provision.stacks.releases import History, Release, Spec, image_of
+from provision.stacks.versions import Versions, version_name
 
 Progress = Callable[[str], None]
 

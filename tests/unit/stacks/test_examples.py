@@ -10,9 +10,9 @@ import pytest
 
 from provision.cli.app import run
 from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
-from provision.cluster.workloads.examples import EXAMPLES, require
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
+from provision.stacks.examples import EXAMPLES, require
 from tests.unit.cluster.static_cluster import static_cluster
 
 

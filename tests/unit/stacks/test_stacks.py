@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.workloads.stacks import require_open_ports
 from provision.errors import TaskFailed
+from provision.stacks.stacks import require_open_ports
 from provision.verify.checks.base import Answer, ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes
 

@@ -22,10 +22,10 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.images.source import ImageSource, local_engine
-from provision.cluster.workloads.docker_client import client_environment
-from provision.cluster.workloads.versions import add_name, version_name
 from provision.compose.build import Build
 from provision.errors import ProvisionError, TaskFailed
+from provision.stacks.docker_client import client_environment
+from provision.stacks.versions import add_name, version_name
 
 _CLIENT_SETTING = re.compile(
     r"""PATH|HOME|TMPDIR|SSH_(AUTH_SOCK|ASKPASS)|SSL_CERT_(FILE|DIR)|XDG_[A-Z]+_(HOME|DIRS?)

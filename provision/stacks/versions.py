@@ -27,11 +27,11 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
 from provision.cluster.images.layers import push_missing_layers
 from provision.cluster.images.source import ImageSource
-from provision.cluster.workloads.releases import History
-from provision.cluster.workloads.stacks import DeployOptions, deploy, down_nodes, house
 from provision.compose.image_names import MAX_TAG_LENGTH
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed, Unreachable
+from provision.stacks.releases import History
+from provision.stacks.stacks import DeployOptions, deploy, down_nodes, house
 from provision.threads import ThreadPool
 
 _DIGITS = 12

@@ -10,8 +10,8 @@ import pytest
 from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import docker_tls
-from provision.cluster.workloads import docker_client
 from provision.machines.driver import Endpoint
+from provision.stacks import docker_client
 from tests.unit.cluster.static_cluster import static_cluster
 
 NODE = "lab-node-1"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from provision.cluster.workloads.stacks import read_sources
-from provision.compose import for_swarm
+from provision.compose import Source, for_swarm, load_stack
 from provision.compose.build import Build, build_secrets, require_images, take_builds
 from provision.compose.document import Document, read_document
 from provision.compose.dotenv import parse_dotenv
@@ -15,13 +15,15 @@ from provision.compose.image_names import check_image_names
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.compose.service import IGNORED_KEYS
+from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack, check_stack_name, stack_of
 from provision.compose.swarm_rules import check_service
-from provision.errors import DataError, UsageError
-from provision.text_files import read_bytes
+from provision.errors import DataError, Location, UsageError
+from provision.text_files import decode, read_bytes
 
 COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 DOTENV = ".env"
+STDIN = "-"
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,3 +196,35 @@ def _ignored_dotenv(
                 f"{shown} defines {', '.join(names)}, but is not read with {option}; "
                 f"add `--env-file {shown}` to use it"
             )
+
+
+def read_stack(name: str, files: Sequence[str], variables: Mapping[str, str]) -> Stack:
+    """Load Compose files from this machine. ``-`` means the standard input.
+
+    Raises:
+        DataError: a file is invalid.
+        UsageError: the stack's name is invalid.
+    """
+    return load_stack(name, read_sources(files), variables)
+
+
+def read_sources(files: Sequence[str]) -> list[Source]:
+    """Read Compose files from this machine, without parsing them. Raises DataError."""
+    return in_first_folder([_source(file) for file in files])
+
+
+def _source(file: str) -> Source:
+    if file == STDIN:
+        return Source(sys.stdin.read(), "standard input", f"{Path.cwd()}/", _read_file)
+    path = Path(file)
+    text = decode(_read_file(file, Location(file)), file)
+    return Source(text, file, f"{path.absolute().parent}/", _read_file)
+
+
+def _read_file(path: str, at: Location) -> bytes:
+    try:
+        return read_bytes(Path(path).expanduser())
+    except RuntimeError:
+        raise DataError(f"cannot read {path}: its home folder is unknown", at=at) from None
+    except OSError as error:
+        raise DataError(f"cannot read {path}: {error.strerror}", at=at) from None

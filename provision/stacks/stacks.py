@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import copy
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Any
 
 from provision.access.homes import Homes, replicas
@@ -27,25 +25,20 @@ from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.operation import convert_no_answer
 from provision.cluster.survey.network_check import overlay_mtu
 from provision.cluster.swarm.aftercare import start_stopped
-from provision.cluster.workloads.carry_over import carry_over
-from provision.cluster.workloads.fitting import fit
-from provision.cluster.workloads.housing import Housing, needs_home
-from provision.cluster.workloads.mounted_files import binds, with_mounted_files
-from provision.cluster.workloads.releases import History
-from provision.compose import Source, load_stack
 from provision.compose.conflicts import SwarmObjects, check_stack
 from provision.compose.mistakes import Mistakes
-from provision.compose.sources import in_first_folder
 from provision.compose.stack import Stack
-from provision.errors import DataError, Location, ProvisionError, TaskFailed
+from provision.errors import ProvisionError, TaskFailed
+from provision.stacks.carry_over import carry_over
+from provision.stacks.fitting import fit
+from provision.stacks.housing import Housing, needs_home
+from provision.stacks.mounted_files import binds, with_mounted_files
+from provision.stacks.releases import History
 from provision.terminal import clean
-from provision.text_files import decode, read_bytes
 from provision.transport.pool import SessionPool
 from provision.verify.checks.network import MTU_OPTION
 from provision.verify.checks.published import accepting_ports, closed_port_hint, is_serving
 from provision.waiting import attempts
-
-STDIN = "-"
 
 REMOVAL_TIMEOUT = 120
 """Seconds to wait for the tasks of a removed stack to stop."""
@@ -72,21 +65,6 @@ class DeployOptions:
     timeout: float = 300.0
     resolve_image: str = "never"
     with_registry_auth: bool = False
-
-
-def read_stack(name: str, files: Sequence[str], variables: Mapping[str, str]) -> Stack:
-    """Load Compose files from this machine. ``-`` means the standard input.
-
-    Raises:
-        DataError: a file is invalid.
-        UsageError: the stack's name is invalid.
-    """
-    return load_stack(name, read_sources(files), variables)
-
-
-def read_sources(files: Sequence[str]) -> list[Source]:
-    """Read Compose files from this machine, without parsing them. Raises DataError."""
-    return in_first_folder([_source(file) for file in files])
 
 
 def deploy(
@@ -398,20 +376,3 @@ def _hint(engine: Engine, failure: ModuleFailed, stack: str) -> str:
         image = spec["TaskTemplate"]["ContainerSpec"]["Image"]
         return f"{hint}; {service} was rolled back to its previous version ({image})"
     return hint
-
-
-def _source(file: str) -> Source:
-    if file == STDIN:
-        return Source(sys.stdin.read(), "standard input", f"{Path.cwd()}/", _read_file)
-    path = Path(file)
-    text = decode(_read_file(file, Location(file)), file)
-    return Source(text, file, f"{path.absolute().parent}/", _read_file)
-
-
-def _read_file(path: str, at: Location) -> bytes:
-    try:
-        return read_bytes(Path(path).expanduser())
-    except RuntimeError:
-        raise DataError(f"cannot read {path}: its home folder is unknown", at=at) from None
-    except OSError as error:
-        raise DataError(f"cannot read {path}: {error.strerror}", at=at) from None

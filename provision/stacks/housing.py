@@ -38,9 +38,9 @@ from provision.cluster.swarm.homes import (
     tie,
     update,
 )
-from provision.cluster.workloads.carry_over import is_carried_over
 from provision.compose.stack import Stack
 from provision.errors import UsageError
+from provision.stacks.carry_over import is_carried_over
 from provision.terminal import clean
 
 _STOP_LIMIT = 60 * 10**9

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.workloads.project import COMPOSE_FILES, Project, find_files, read_project
 from provision.compose.dotenv import parse_dotenv
 from provision.errors import DataError, UsageError
+from provision.stacks.project import COMPOSE_FILES, Project, find_files, read_project
 
 WEB = "name: other\nservices:\n  web:\n    image: web:${TAG:-none}\n"
 

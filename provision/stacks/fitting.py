@@ -13,8 +13,8 @@ from provision.access.homes import constraints, replicas
 from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.preflight import lacking_features
-from provision.cluster.workloads.carry_over import UNTIL, is_carried_over
 from provision.compose.stack import Stack
+from provision.stacks.carry_over import UNTIL, is_carried_over
 
 Row = Mapping[str, Any]
 
