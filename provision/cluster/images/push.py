@@ -19,7 +19,8 @@ from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
-from provision.cluster.images.source import ImageSource, source_on_managers
+from provision.cluster.images.names import add_name, plain_name, version_name
+from provision.cluster.images.source import ImageSource, registry_digest, source_on_managers
 from provision.cluster.survey.answers import meets
 from provision.errors import ProvisionError, TaskFailed, Unreachable, UsageError
 from provision.threads import ThreadPool
@@ -86,11 +87,13 @@ def push(
     *,
     check: bool = False,
     force: bool = False,
+    local: bool = True,
 ) -> list[Pushed]:
     """Load images on the nodes whose Engines do not have them.
 
     Parameters:
         force: load the images on all nodes.
+        local: make ``registry_digest`` report the images as local on all these nodes.
 
     Raises:
         ProvisionError: the images could not be read. The nodes are unchanged.
@@ -106,6 +109,9 @@ def push(
         results += [Pushed(node, "would be loaded") for node, _ in targets]
     elif targets:
         results += _send(source, targets, progress)
+    if local and not check:
+        with ThreadPool(len(nodes)) as pool:
+            results = list(pool.map(lambda result: _mark(cluster, source, result), results))
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
@@ -152,9 +158,23 @@ def copy_to_new_nodes(cluster: Cluster, progress: LineProgress) -> list[str]:
         for result in results:
             if result.error:
                 progress(result.node, f"warning: cannot copy image {image}: {result.error}")
+            else:
+                _copy_plain_name(cluster, source, result.node)
         if any(result.outcome == "loaded" for result in results):
             copied_images.append(image)
     return copied_images
+
+
+def _copy_plain_name(cluster: Cluster, source: ImageSource, node: str) -> None:
+    """Give a copied version the name that Compose files use, if it has that name at its source."""
+    assert source.engine is not None
+    ((version, content),) = source.images.items()
+    name = plain_name(version, content)
+    with suppress(Unreachable, ModuleFailed):  # The running services do not need this name.
+        if name != version and find_same(source.engine, name, content):
+            engine = engine_of(cluster, node)
+            if find_image(engine, name) is None:
+                add_name(engine, version, name)
 
 
 def _find_engine(
@@ -175,6 +195,21 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
     """Return whether an Engine has all images with the same names and contents."""
     images = source.images.items()
     return bool(images) and all(find_same(engine, name, content) for name, content in images)
+
+
+def _mark(cluster: Cluster, source: ImageSource, result: Pushed) -> Pushed:
+    """Give version tags to the images that would otherwise count as pulled."""
+    if result.error:
+        return result
+    try:
+        engine = engine_of(cluster, result.node)
+        with engine_errors(result.node):
+            for name, content in source.images.items():
+                if "@" not in name and registry_digest(engine, name):
+                    add_name(engine, name, version_name(name, content))
+    except (Unreachable, TaskFailed) as error:
+        return Pushed(result.node, "failed", error=error)
+    return result
 
 
 def _send(

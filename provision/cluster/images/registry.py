@@ -182,7 +182,8 @@ def publish(
     Raises:
         TaskFailed: the registry or the Engine refused the images.
     """
-    results = push(cluster, source, [registry.node], progress)
+    local = all(registry.name(name) != name for name in source.images)
+    results = push(cluster, source, [registry.node], progress, local=local)
     if any(result.error for result in results):
         return results
     engine = engine_of(cluster, registry.node).waiting()

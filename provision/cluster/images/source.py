@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -12,13 +13,14 @@ from urllib.parse import urlencode
 
 from provision.agent.docker.archive import images_in
 from provision.agent.docker.connection import CONNECTION, connect
-from provision.agent.docker.images import content_of, find_image
-from provision.agent.docker.registries import full_name, is_id
+from provision.agent.docker.images import content_of, find_image, find_same
+from provision.agent.docker.registries import full_name, is_id, split_name
 from provision.agent.engine_api import Engine
 from provision.agent.spec import Spec
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
+from provision.cluster.images.names import plain_name, version_name
 from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.machines.docker.engine import EngineAddress
 
@@ -72,14 +74,52 @@ class ImageSource:
         assert self.engine is not None
         try:
             for name in self.images:
-                # Without a digest, the image was never in a registry. A digest alone is not enough,
-                # because the containerd image store gives one to every image.
-                if not (find_image(self.engine, name) or {}).get("RepoDigests"):
+                if "@" in name:  # Only a pull gives an image this name.
+                    continue
+                if not (digest := registry_digest(self.engine, name)):
                     return False
+                # The registry may have another image under this tag, or this one under another.
+                self.engine.get(f"/distribution/{_repository(name)}@{digest}/json")
                 self.engine.get(f"/distribution/{name}/json")
         except ModuleFailed:
             return False
         return True
+
+
+def registry_digest(engine: Engine, name: str) -> str:
+    """Return the digest under which the name's registry served an image, without asking it.
+
+    The result is "" if the Engine lacks the image, or if the image is local: it has no digest in
+    the name's repository, or it has its version tag. Builds of a deployment have that tag, and
+    ``push`` adds it wherever an image would otherwise count as pulled.
+
+    The containerd image store gives a digest to every name. There, an image also counts as pulled
+    if it came from `docker load`, `docker build`, `docker tag`, a module, a backup or provision
+    0.5.0, or has lost its version tag. Only the registry can tell that it lacks such a digest.
+
+    Raises:
+        ModuleFailed: the Engine does not answer.
+    """
+    image = None if is_id(name) else find_image(engine, name)
+    if image is None:
+        return ""
+    if "@" in name:
+        return split_name(name)[1]
+    digests = [
+        split_name(reference)[1]
+        for reference in image.get("RepoDigests") or ()
+        if _repository(reference) == _repository(name)
+    ]
+    content = content_of(image)
+    if not digests or find_same(engine, version_name(plain_name(name, content), content), content):
+        return ""
+    # A classic store lists every digest under which it has pulled these bytes.
+    return min(digests)
+
+
+def _repository(name: str) -> str:
+    """Return an image's repository in the short form in which an Engine lists it."""
+    return re.sub(r"^((index\.)?docker\.io/)?(library/(?=[^/]+$))?", "", split_name(name)[0])
 
 
 def image_sources(cluster: Cluster, texts: Sequence[str]) -> list[ImageSource]:

@@ -17,7 +17,12 @@ from provision.cluster.images import push as pushing
 from provision.cluster.images import source as sources
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.push import Pushed, copy_to_new_nodes, push
-from provision.cluster.images.source import ImageSource, archive_source, image_sources
+from provision.cluster.images.source import (
+    ImageSource,
+    archive_source,
+    image_sources,
+    registry_digest,
+)
 from provision.errors import Unreachable, UsageError
 from provision.verify.checks.base import Node
 from tests.unit.agent.docker.fake_engine import FakeEngine
@@ -221,6 +226,8 @@ def test_images_of_workers_are_not_sent_to_other_nodes(
         (["node.hostname != m2"], [], ["web:1"]),
         (["node.id!=abc"], [], ["web:1"]),
         ([], ["web@sha256:1"], []),  # nodes can pull the image
+        ([], ["web@sha256:2"], ["web:1"]),  # the registry has another image of this name
+        ([], ["other@sha256:1"], ["web:1"]),
     ],
 )
 def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(
@@ -237,7 +244,46 @@ def test_new_nodes_get_the_images_that_services_need_and_no_registry_has(
     holder = lab.engines["m2"]
     holder.answers["GET", "/images/web:1/json"] = (200, {**lab.image, "RepoDigests": digests})
     holder.answers["GET", "/distribution/web:1/json"] = (200, {"Descriptor": {}})
+    holder.answers["GET", "/distribution/web@sha256:1/json"] = (200, {"Descriptor": {}})
     assert copy_to_new_nodes(cluster, lambda node, line: None) == copied
     loads = {name: len(loaded_archives(fake)) for name, fake in lab.engines.items()}
     assert loads == {"m1": len(copied), "m2": 0, "w": len(copied)}
     assert copy_to_new_nodes(cluster, lambda node, line: None) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "listed", "digest"),
+    [
+        ("web:1", "web@sha256:1", "sha256:1"),
+        ("docker.io/library/web:1", "web@sha256:1", "sha256:1"),
+        ("localhost:5000/web:1", "localhost:5000/web@sha256:1", "sha256:1"),
+        ("web:1", "localhost:5000/web@sha256:1", ""),
+        ("web:1@sha256:2", "web@sha256:1", "sha256:2"),
+    ],
+)
+def test_only_a_digest_of_the_names_own_repository_counts(
+    lab: Lab, name: str, listed: str, digest: str
+) -> None:
+    fake = lab.node("n")
+    assert registry_digest(Engine(fake.host), name) == ""
+    fake.answers["GET", f"/images/{name}/json"] = (200, {**lab.image, "RepoDigests": [listed]})
+    assert registry_digest(Engine(fake.host), name) == digest
+
+
+@pytest.mark.parametrize("is_present", [False, True])
+def test_a_pushed_image_is_local_although_it_has_a_digest(
+    lab: Lab, source: ImageSource, is_present: bool
+) -> None:
+    lab.image["RepoDigests"] = ["web@sha256:1"]
+    fake = lab.node("n", has=lab.image if is_present else None)
+    version = f"web:1-{source.images['web:1'][:12]}"
+
+    def tag(body: bytes) -> bytes:
+        fake.answers["GET", f"/images/{version}/json"] = (200, lab.image)
+        return b""
+
+    fake.answers["POST", "/images/web:1/tag"] = (201, tag)
+    push_to_all(lab, source, check=True)
+    assert bool(registry_digest(Engine(fake.host), "web:1")) == is_present
+    assert push_to_all(lab, source)["n"].error is None
+    assert [registry_digest(Engine(fake.host), name) for name in ("web:1", version)] == ["", ""]

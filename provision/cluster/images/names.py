@@ -1,0 +1,38 @@
+"""Name each build of an image with a tag of its own, such as ``web:1-3f2a9c1b7d4e``."""
+
+from __future__ import annotations
+
+import re
+
+from provision.agent.docker.images import tag
+from provision.agent.docker.registries import split_name
+from provision.agent.engine_api import Engine
+from provision.compose.image_names import MAX_TAG_LENGTH
+
+_DIGITS = 12
+
+
+def version_name(image: str, content: str) -> str:
+    """Return the name of one build of an image.
+
+    Parameters:
+        content: the digest from ``content_of``. Unlike the image's ID, it is equal on all Engines.
+    """
+    repository, image_tag = split_name(image)
+    return f"{repository}:{image_tag[: MAX_TAG_LENGTH - _DIGITS - 1]}-{content[:_DIGITS]}"
+
+
+def is_version_of(name: str, image: str) -> bool:
+    """Return whether ``version_name`` gives this name to a build of the image."""
+    pattern = rf"{re.escape(version_name(image, ''))}[0-9a-f]{{{_DIGITS}}}"
+    return re.fullmatch(pattern, name) is not None
+
+
+def add_name(engine: Engine, image: str, name: str) -> None:
+    """Give an image another name. Raises ModuleFailed."""
+    tag(engine, image, *split_name(name))
+
+
+def plain_name(name: str, content: str) -> str:
+    """Return a name without the suffix that ``version_name`` adds for this content."""
+    return name.removesuffix(f"-{content[:_DIGITS]}")
