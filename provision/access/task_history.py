@@ -1,18 +1,17 @@
-"""Tell from a service's tasks whether it has finished its work, was stopped, or keeps crashing."""
+"""Tell from a service's tasks whether it was stopped, or keeps crashing."""
 
 from __future__ import annotations
 
 import re
-from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from itertools import pairwise, takewhile
 from typing import Any
 
-from provision.access import homes
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, NoAnswer, Node
+from provision.agent.docker.service_state import by_replica as by_replica
 
 Task = Mapping[str, Any]
 
@@ -25,28 +24,6 @@ _LONGEST_CYCLE = 1200.0
 
 def seconds(text: str) -> float:
     return datetime.fromisoformat(text).timestamp()
-
-
-def by_replica(tasks: Iterable[Task]) -> list[list[Task]]:
-    """Return the tasks of each replica of a service, the latest first."""
-    replicas = defaultdict(list)
-    for task in sorted(tasks, key=lambda task: seconds(task["CreatedAt"]), reverse=True):
-        if task.get("DesiredState") != "remove":
-            replicas[task.get("Slot") or task.get("NodeID")].append(task)
-    return list(replicas.values())
-
-
-def ended(spec: homes.Spec, tasks: Iterable[Task]) -> list[Task]:
-    """Return the tasks that have ended, and that the restart policy does not replace."""
-    policy = spec["TaskTemplate"].get("RestartPolicy") or {}
-    if policy.get("Condition", "any") == "any" and not policy.get("MaxAttempts"):
-        return []
-    return [
-        task
-        for task, *_ in by_replica(tasks)
-        if task["Status"]["State"] in ("complete", "failed", "rejected")
-        and task.get("DesiredState", "shutdown") == "shutdown"
-    ]
 
 
 def was_stopped(view: ClusterView, task: Task) -> bool | None:

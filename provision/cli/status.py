@@ -112,6 +112,8 @@ def _service_row(service: Service) -> tuple[str, ...]:
         tasks = f"{running}{service.completed} completed"
     elif service.runs_once and service.desired and not service.running:
         tasks += " (runs once)"
+    elif service.between_runs:
+        tasks += " (between runs)"
     ports = ", ".join(f"{port} (dead)" if port.closed_on else str(port) for port in service.ports)
     return service.name, tasks, service.image.partition("@")[0], ports or "-"
 

@@ -5,17 +5,32 @@ from __future__ import annotations
 import time
 from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Set, Tuple
 
-from provision.agent.docker.task_ends import Ends, can_end, last_lines
+from provision.agent.docker.service_state import (
+    Health,
+    assess,
+    can_end,
+    is_job,
+    is_paused,
+    is_periodic,
+    needed_retry,
+    restart_delay,
+    update_state,
+)
+from provision.agent.docker.swarm import update_object
+from provision.agent.docker.task_ends import attempts_of, last_lines, tasks_of
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
 STABLE_SECONDS = 5.0
 """Seconds that all tasks must run, as with `docker service create`."""
-_PAUSED_STATES = ("paused", "rollback_paused")
 _POLL_INTERVAL = 0.3
 _REACTION_SECONDS = 1.5  # for Swarm to replace a task or to begin a rollback
 _PLACEMENT_SECONDS = 10.0
 _MAX_SHOWN_ERRORS = 3  # how many different errors of a service's tasks are shown
+_ROLLBACK_ADVICE = (
+    "; Swarm also rolls back after an exit with 0, so remove `failure_action: rollback` if the "
+    "service is periodic"
+)
 MAX_REFUSED_TASKS = 3
 """Waiting fails once this many tasks were refused for the same reason and no task is running.
 
@@ -47,7 +62,8 @@ class Watch:
     ) -> None:
         self._must_finish = must_finish
         self._is_unproven = is_unproven
-        self._ends: Dict[str, Ends] = {}
+        self._health: Dict[str, Health] = {}
+        self._resumed: Set[Tuple[str, int]] = set()
         self._since: Dict[str, float] = {}
         self._explained: Set[str] = set()
         self._engine = engine
@@ -58,7 +74,7 @@ class Watch:
         self._earlier_failure_ids: Optional[Set[str]] = None
 
     def wait(self, seconds: float, emit: Callable[[str], None]) -> None:
-        """Wait until all tasks are running. After a change, they must run for ``STABLE_SECONDS``.
+        """Wait until all services are healthy. After a change, that must last ``STABLE_SECONDS``.
 
         Parameters:
             seconds: the timeout.
@@ -72,24 +88,21 @@ class Watch:
         stable_since: Optional[float] = None
         shown_text = ""
         while True:
-            services = self._fetch_services()
-            self._ends = {s["ID"]: Ends(self._engine, s) for s in services if can_end(s["Spec"])}
+            services, tasks = self._observe()
             services = [service for service in services if not self._is_done(service)]
             self._check_updates(services)
             waiting = [service for service in services if not self._has_converged(service)]
-            failures = self._new_failures(services) if waiting else []
+            failures = self._new_failures(tasks) if waiting else []
             self._check_failures(waiting, failures)
             text = "; ".join(
-                _progress(service) + _latest_error(service, failures) for service in waiting
+                _progress(service, self._health[service["ID"]]) + _latest_error(service, failures)
+                for service in waiting
             )
             if text != shown_text:
                 shown_text = text
-                emit(
-                    (text or ("all tasks are running" if services else "all tasks have finished"))
-                    + "\n"
-                )
+                emit((text or self._summary(services)) + "\n")
             now = time.monotonic()
-            self._check_ended(waiting)
+            self._check_ended(waiting, deadline - now)
             self._check_placement(waiting)
             self._explain_crashes(waiting, failures, emit)
             is_proven = not (services and (self._changed or self._is_unproven))
@@ -105,12 +118,14 @@ class Watch:
                 )
             time.sleep(_POLL_INTERVAL)
 
-    def _new_failures(self, services: List[Dict[str, Any]]) -> List[Dict[str, Any]]:
+    def _summary(self, services: List[Dict[str, Any]]) -> str:
+        if any(self._health[service["ID"]].resting for service in services):
+            return "all tasks are running or between two runs"
+        return "all tasks are running" if services else "all tasks have finished"
+
+    def _new_failures(self, tasks: List[Dict[str, Any]]) -> List[Dict[str, Any]]:
         """Return tasks that have failed since the first call, the latest first."""
-        filters = {"service": [service["ID"] for service in services]}
-        failed = [
-            task for task in self._engine.get("/tasks", {"filters": filters}) if _has_failed(task)
-        ]
+        failed = [task for task in tasks if _has_failed(task)]
         if self._earlier_failure_ids is None:
             self._earlier_failure_ids = {task["ID"] for task in failed}
         failed.sort(key=lambda task: str(task["Status"].get("Timestamp")), reverse=True)
@@ -120,14 +135,14 @@ class Watch:
         self, waiting: List[Dict[str, Any]], failures: List[Dict[str, Any]]
     ) -> None:
         for service in waiting:
-            if _update_state(service) not in ("", "completed"):
+            if update_state(service) not in ("", "completed"):
                 continue  # the Engine pauses or rolls back a failing update itself
             errors = [
                 _error(task)
                 for task in failures
                 if task["ServiceID"] == service["ID"] and _is_refused(task)
             ]
-            running_count = service["ServiceStatus"].get("RunningTasks", 0)
+            running_count = len(self._health[service["ID"]].running)
             if not running_count and errors and errors.count(errors[0]) >= MAX_REFUSED_TASKS:
                 name = service["Spec"]["Name"]
                 raise ModuleFailed(
@@ -136,23 +151,22 @@ class Watch:
 
     def _is_done(self, service: Mapping[str, Any]) -> bool:
         """Return whether all tasks have finished. Swarm pauses an update for that, too."""
-        is_undone = service["Spec"]["Name"] in self._changed and "rollback" in _update_state(
-            service
-        )
-        ends = self._ends.get(service["ID"])
-        return ends is not None and ends.is_done and not is_undone
+        is_undone = service["Spec"]["Name"] in self._changed and "rollback" in update_state(service)
+        return self._health[service["ID"]].is_done and not is_undone
 
     def _has_lasted(self, key: str, seconds: float) -> bool:
         return time.monotonic() - self._since.setdefault(key, time.monotonic()) >= seconds
 
-    def _check_ended(self, waiting: List[Dict[str, Any]]) -> None:
+    def _check_ended(self, waiting: List[Dict[str, Any]], seconds_left: float) -> None:
         for service in waiting:
-            ends, name = self._ends.get(service["ID"]), service["Spec"]["Name"]
-            dead = ends.dead if ends and _update_state(service) != "rollback_started" else []
-            for task in dead:
+            health, name = self._health[service["ID"]], service["Spec"]["Name"]
+            delay = restart_delay(service["Spec"])
+            ended = health.dead or (health.stalled if delay > seconds_left else [])
+            outcome = "leaves it so" if health.dead else f"waits for {delay:.0f} s"
+            for task in ended if update_state(service) != "rollback_started" else ():
                 if self._has_lasted(task["ID"], _REACTION_SECONDS):
                     raise ModuleFailed(
-                        f"a task of service {name} has ended, and its restart policy leaves it so: "
+                        f"a task of service {name} has ended, and its restart policy {outcome}: "
                         f"{_error(task)}" + last_lines(self._engine, service),
                         service=name,
                     )
@@ -189,128 +203,95 @@ class Watch:
                 for line in last_lines(self._engine, service).splitlines()[1:]:
                     emit(line + "\n")
 
-    def _fetch_services(self) -> List[Dict[str, Any]]:
+    def _observe(self) -> Tuple[List[Dict[str, Any]], List[Dict[str, Any]]]:
+        """Return the services and their tasks, and assess their health."""
         if self._engine.version < (1, 41):
             raise ModuleFailed("waiting for services needs Docker Engine 20.10 or newer")
-        services = self._engine.get("/services", {"filters": dict(self._query), "status": True})
+        services = self._engine.get("/services", {"filters": dict(self._query)})
         services.sort(key=lambda service: service["Spec"]["Name"])  # The Engine's order is random.
-        self._discount_lost_tasks(services)
         # The list lacks UpdateStatus on some Engines.
-        return [
-            dict(
-                self._engine.get(f"/services/{segment(service['ID'])}"),
-                ServiceStatus=service.get("ServiceStatus") or {},
-            )
-            for service in services
-        ]
-
-    def _discount_lost_tasks(self, services: List[Dict[str, Any]]) -> None:
-        """Correct the counts: a swarm counts a task as running long after its node went down."""
+        services = [self._engine.get(f"/services/{segment(row['ID'])}") for row in services]
+        filters = {"service": [service["ID"] for service in services]}
+        tasks = self._engine.get("/tasks", {"filters": filters}) if services else []
         nodes = self._engine.get("/nodes")
-        down = [node["ID"] for node in nodes if node["Status"]["State"] == "down"]
-        if not down:
-            return
-        statuses = {service["ID"]: service.get("ServiceStatus") or {} for service in services}
-        for task in self._engine.get("/tasks", {"filters": {"node": down}}):
-            status = statuses.get(task["ServiceID"], {})
-            if task["Status"]["State"] == "running" and status.get("RunningTasks"):
-                status["RunningTasks"] -= 1
+        self._health = {service["ID"]: assess(service, tasks, nodes) for service in services}
+        return services, tasks
 
     def _has_converged(self, service: Mapping[str, Any]) -> bool:
-        status, state = service["ServiceStatus"], _update_state(service)
-        ends = self._ends.get(service["ID"])
-        if (
-            ends
-            and ends.count
-            and (_is_job(service) or service["Spec"]["Name"] in self._must_finish)
-        ):
+        health, spec = self._health[service["ID"]], service["Spec"]
+        if health.count and (is_job(spec) or (can_end(spec) and spec["Name"] in self._must_finish)):
             return False
-        rollback_is_ok = self._rolling_back or service["Spec"]["Name"] not in self._changed
-        if state not in ("", "completed") and not (
-            rollback_is_ok and state == "rollback_completed"
-        ):
+        # A slow download makes the first run of a tight loop look long, so wait for the next one.
+        is_new = self._is_unproven or spec["Name"] in self._changed
+        if is_new and health.resting and not is_periodic(spec):
             return False
-        if _is_job(service):
-            total = service["Spec"]["Mode"].get("ReplicatedJob", {}).get("TotalCompletions")
-            completed = status.get("CompletedTasks", 0)
-            return bool(
-                completed >= total
-                if total is not None
-                else completed and not _missing_tasks(status)
-            )
-        return _missing_tasks(status) in (0, len(ends.finished) if ends else 0)
+        return health.is_healthy and not health.leaving and not self._was_rolled_back(service)
+
+    def _was_rolled_back(self, service: Mapping[str, Any]) -> bool:
+        is_update = service["Spec"]["Name"] in self._changed and not self._rolling_back
+        return is_update and update_state(service) in ("rollback_completed", "rollback_paused")
 
     def _check_updates(self, services: List[Dict[str, Any]]) -> None:
         for service in services:
-            name, state = service["Spec"]["Name"], _update_state(service)
-            was_rolled_back = (
-                state == "rollback_completed" and name in self._changed and not self._rolling_back
+            spec, state, health = (
+                service["Spec"],
+                update_state(service),
+                self._health[service["ID"]],
             )
-            is_stopped = state in _PAUSED_STATES or was_rolled_back
+            name, was_rolled_back = spec["Name"], self._was_rolled_back(service)
+            if health.is_paused_by_success and not was_rolled_back:
+                self._resume(service, len(health.outdated))
             # The pause may come just before the task is known to have finished.
-            if is_stopped and (
-                service["ID"] not in self._ends or self._has_lasted(name, _REACTION_SECONDS)
+            elif (is_paused(service) or was_rolled_back) and (
+                not can_end(spec) or self._has_lasted(name, _REACTION_SECONDS)
             ):
                 message = (service.get("UpdateStatus") or {}).get("Message", "")
+                advice = _ROLLBACK_ADVICE if was_rolled_back and is_periodic(spec) else ""
                 raise ModuleFailed(
                     f"service {name}: its update is {state}: {message}"
                     + _reasons(self._engine, [service])
+                    + advice
                     + last_lines(self._engine, service),
                     service=name,
                     update_state=state,
                 )
 
+    def _resume(self, service: Mapping[str, Any], outdated_count: int) -> None:
+        """Continue an update that a successful run has paused before it reached all replicas."""
+        step = service["ID"], outdated_count
+        if (
+            outdated_count
+            and service["Spec"]["Name"] in self._changed
+            and step not in self._resumed
+        ):
+            self._resumed.add(step)
+            path = f"/services/{segment(service['ID'])}"
+            update_object(self._engine, path, lambda row: row["Spec"], {"registryAuthFrom": "spec"})
+
 
 def unfinished_work(engine: Engine, service: Mapping[str, Any]) -> Tuple[str, bool]:
     """Return why a service needs another update or "", and whether that must replace its tasks."""
-    is_paused = _update_state(service) in _PAUSED_STATES
-    if not (is_paused or can_end(service["Spec"])):
-        return "", False
-    ends = Ends(engine, service)
-    if ends.dead:
-        return "failed", True
-    if is_paused and not ends.is_done:
-        return "paused", len(ends.running) < ends.count
-    return "", False
+    return needed_retry(service, tasks_of(engine, service))
 
 
 def has_ended_tasks(engine: Engine, service: Mapping[str, Any]) -> bool:
     """Return whether a service has a replica that has ended, and that Swarm does not replace."""
-    policy = (service["Spec"].get("TaskTemplate") or {}).get("RestartPolicy") or {}
-    is_limited = policy.get("Condition", "any") != "any" or policy.get("MaxAttempts")
-    if _is_job(service) or not is_limited:
+    if is_job(service["Spec"]) or not can_end(service["Spec"]):
         return False
-    tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
-    tasks.sort(key=lambda task: task["CreatedAt"])
-    latest = {task.get("Slot") or task.get("NodeID"): task for task in tasks}
-    return any(
-        task["DesiredState"] == "shutdown"
-        and task["Status"]["State"] in ("complete", "failed", "rejected")
-        for task in latest.values()
-    )
+    health = assess(service, tasks_of(engine, service))
+    return bool(health.finished or health.dead)
 
 
-def _update_state(service: Mapping[str, Any]) -> str:
-    return str((service.get("UpdateStatus") or {}).get("State") or "")
-
-
-def _is_job(service: Mapping[str, Any]) -> bool:
-    return any(mode.endswith("Job") for mode in service["Spec"].get("Mode") or {})
-
-
-def _missing_tasks(status: Mapping[str, Any]) -> int:
-    return int(status.get("DesiredTasks", 0)) - int(status.get("RunningTasks", 0))
-
-
-def _progress(service: Mapping[str, Any]) -> str:
-    status, name = service["ServiceStatus"], service["Spec"]["Name"]
-    if _is_job(service):
-        return f"{name}: {status.get('CompletedTasks', 0)} completed"
-    state = _update_state(service)
-    updating = f", {state}" if state and state != "completed" else ""
-    running = int(status.get("RunningTasks", 0))
-    # While a task of a global service is replaced, it still runs but is no longer desired.
-    return f"{name}: {running}/{max(running, int(status.get('DesiredTasks', 0)))}{updating}"
+def _progress(service: Mapping[str, Any], health: Health) -> str:
+    name, state = service["Spec"]["Name"], update_state(service)
+    if is_job(service["Spec"]):
+        return f"{name}: {len(health.finished)} completed"
+    parts = [f"{name}: {len(health.running)}/{health.count}"]
+    parts += [f"{len(health.resting)} between runs"] if health.resting else []
+    parts += [f"{len(health.leaving)} stopping"] if health.leaving else []
+    if state not in ("", "completed"):
+        parts.append("updating" if health.is_paused_by_success else state)
+    return ", ".join(parts)
 
 
 def _is_refused(task: Mapping[str, Any]) -> bool:
@@ -335,7 +316,7 @@ def _reasons(engine: Engine, services: List[Dict[str, Any]]) -> str:
     """Return the errors of the latest failed tasks."""
     reasons = []
     for service in services:
-        tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
+        tasks = attempts_of(engine, service)
         failed = [task for task in tasks if (task.get("Status") or {}).get("Err")]
         # Failed tasks have more useful errors than tasks that are waiting for resources.
         failed = [task for task in failed if _has_failed(task)] or failed

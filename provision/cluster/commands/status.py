@@ -292,7 +292,7 @@ def _finished(
         f"service {service.name} has exited with 0, so it counts as finished; "
         f"`{services.start_again(service.name).line}` starts it again"
         for service in listed or ()
-        if service.running < service.desired
+        if service.running + service.between_runs < service.desired
         and not (service.mode.endswith("job") or service.runs_once)
         and not any(check.findings for check in checks)
     ]

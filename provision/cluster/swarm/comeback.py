@@ -16,7 +16,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import hold
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, latest_error
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
 from provision.verify.checks.swarm import RESTART_LABEL
@@ -26,6 +26,7 @@ HAND_OVER_SECONDS = 10.0
 """Seconds for which one request lets a node watch for the containers of its new tasks."""
 
 _REPAIRS = 3
+_STARTED = ("running", "complete")
 _RESTART = "systemctl reset-failed docker.socket docker || true; systemctl restart docker"
 
 
@@ -207,11 +208,15 @@ def _wait_for_tasks(
     names = ", ".join(str(task.slot) for task in returning)
     operation.progress(f"note: {node.name}: waiting for {names} to run here again")
     view, waiting = operation.view, dict.fromkeys(returning, "no manager answers")
+    earlier: list[str] | None = None  # The restart may have stopped these tasks.
     for _ in attempts(seconds):
         with suppress(NoAnswer):
             without_volume = _hand_over(view, node, manager, identity)
-            services = {row["ID"] for row in view.engine(manager, "list services").get("/services")}
-            all_tasks = tasks(view, manager)
+            rows = view.engine(manager, "list services").get("/services")
+            services, all_tasks = {row["ID"] for row in rows}, tasks(view, manager)
+            if earlier is None:
+                earlier = [row["ID"] for row in all_tasks if row["Status"]["State"] in _STARTED]
+            idle = idle_tasks(rows, all_tasks, earlier)
             for task in list(waiting):
                 current = task.slot.current(all_tasks, identity)
                 if task.service_id not in services:
@@ -221,7 +226,7 @@ def _wait_for_tasks(
                     del waiting[task]
                 elif f"{task.service}.{task.number or identity}" in without_volume:
                     waiting[task] = "it has not got its anonymous volume"
-                elif _is_back(task, current):
+                elif _is_back(task, current, idle):
                     del waiting[task]
                 else:
                     waiting[task] = latest_error(task.slot.history(all_tasks, identity))
@@ -250,7 +255,7 @@ def _loss(task: Returning, current: Mapping[str, Any] | None, identity: str) -> 
     return "has moved to another node" + (", without its data" if task.is_held else "")
 
 
-def _is_back(task: Returning, current: Mapping[str, Any] | None) -> bool:
+def _is_back(task: Returning, current: Mapping[str, Any] | None, idle: Collection[str]) -> bool:
     if current is None or not current.get("NodeID"):
         return False
-    return not task.must_run or current["Status"]["State"] == "running"
+    return not task.must_run or current["Status"]["State"] == "running" or current["ID"] in idle

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from provision.access.homes import Homes
 from provision.access.swarm import active, answering_manager, member, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
+from provision.agent.docker.service_state import assess, is_periodic
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look
@@ -201,7 +202,10 @@ def pending_moves(
     """Return why a node's tasks have not finished moving, and whether waiting cannot help."""
     try:
         all_tasks = tasks(view, manager)
-        own_tasks = [task for task in active(all_tasks) if task.get("NodeID") == identity]
+        services = view.engine(manager, "list the swarm's services").get("/services")
+        on_node = [task for task in all_tasks if task.get("NodeID") == identity]
+        idle = idle_tasks(services, all_tasks, [task["ID"] for task in on_node])
+        own_tasks = [task for task in active(on_node) if task["ID"] not in idle]
         remaining = len(own_tasks) if until_empty else 0
         reasons = [f"{quantity(remaining, 'task')} still on the node"] if remaining else []
         # A slot without a task belongs to a service that was removed or scaled down.
@@ -209,7 +213,8 @@ def pending_moves(
         late = {
             slot: task
             for slot, task in current.items()
-            if task.get("NodeID") == identity or task["Status"]["State"] != "running"
+            if task["ID"] not in idle
+            and (task.get("NodeID") == identity or task["Status"]["State"] != "running")
         }
         for service, slot in {slot.service: slot for slot in late}.items():
             total = sum(other.service == service for other in current)
@@ -226,6 +231,28 @@ def pending_moves(
         return reasons, all(entry.state != "unknown" for entry in members(view, manager))
     except NoAnswer as error:
         return [str(error)], False
+
+
+def idle_tasks(
+    services: Sequence[Mapping[str, Any]],
+    all_tasks: Sequence[Mapping[str, Any]],
+    interrupted: Collection[str],
+) -> set[str]:
+    """Return the IDs of tasks that wait for their next run, and that no command should wait for.
+
+    Swarm leaves such a task on a drained node until its delay is over.
+
+    Parameters:
+        interrupted: the IDs of tasks whose exit with 0 proves nothing.
+    """
+    idle: set[str] = set()
+    for service in services:
+        if is_periodic(service["Spec"]):
+            health = assess(service, all_tasks, stopped=dict.fromkeys(interrupted, True))
+            idle.update(
+                task["ID"] for task in health.resting + health.delayed if task.get("NodeID")
+            )
+    return idle
 
 
 def latest_error(history: Sequence[Mapping[str, Any]]) -> str:

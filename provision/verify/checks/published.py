@@ -12,6 +12,7 @@ from typing import Any
 from provision import grouping
 from provision.access import swarm
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.docker.service_state import Health, assess, is_job
 from provision.verify.checks.base import check
 from provision.verify.checks.swarm import LABEL
 
@@ -65,6 +66,7 @@ class Service:
         mode: ``replicated``, ``global``, ``replicated-job`` or ``global-job``.
         running, desired, completed: numbers of tasks. Only jobs count completed ones.
         runs_once: its restart policy is ``none``, as that of a migration.
+        between_runs: the number of replicas that wait for their next run after a successful one.
     """
 
     name: str
@@ -75,22 +77,20 @@ class Service:
     completed: int
     ports: tuple[Port, ...]
     runs_once: bool = False
+    between_runs: int = 0
 
 
 def list_services(view: ClusterView) -> list[Service]:
     """Return the users' services by name, after trying their ports. Raises NoAnswer."""
     manager = swarm.answering_manager(view)
-    rows = view.engine(manager, "list the swarm's services").get("/services", {"status": True})
+    engine = view.engine(manager, "list the swarm's services")
+    rows = engine.get("/services", {"status": True})
     rows = [row for row in rows if LABEL not in (row["Spec"].get("Labels") or {})]
-    members = swarm.members(view, manager) if rows else []
-    ready = {node.id: node.name for node in members if node.state == "ready"}
-    # The swarm counts a task as running long after its node has gone down.
-    counted = [row["ID"] for row in rows if _declared_ports(row) or len(ready) < len(members)]
-    tasks: list[dict[str, Any]] = []
-    if counted:
-        filters = {"service": counted}
-        tasks = view.engine(manager, "list the swarm's tasks").get("/tasks", {"filters": filters})
-    services = [_service(row, tasks, ready) for row in rows]
+    if not rows:
+        return []
+    ready = {node.id: node.name for node in swarm.members(view, manager) if node.state == "ready"}
+    tasks, nodes = engine.get("/tasks"), engine.get("/nodes")
+    services = [_service(row, assess(row, tasks, nodes), ready) for row in rows]
     wanted: dict[str, set[int]] = {}
     for port in (port for service in services for port in service.ports):
         for node in port.nodes:
@@ -138,8 +138,9 @@ def closed_port_hint(service: str, mode: str) -> str:
 
 def is_serving(service: Mapping[str, Any]) -> bool:
     """Return whether a service, listed with its status, runs a task and is not a job."""
-    is_job = any("Job" in mode for mode in service["Spec"]["Mode"])
-    return not is_job and bool((service.get("ServiceStatus") or {}).get("RunningTasks"))
+    return not is_job(service["Spec"]) and bool(
+        (service.get("ServiceStatus") or {}).get("RunningTasks")
+    )
 
 
 def accepting_ports(
@@ -166,21 +167,9 @@ def _declared_ports(service: Mapping[str, Any]) -> list[dict[str, Any]]:
     return list((service.get("Endpoint") or {}).get("Ports") or ())
 
 
-def _service(
-    row: Mapping[str, Any], tasks: Sequence[Mapping[str, Any]], ready: Mapping[str, str]
-) -> Service:
+def _service(row: Mapping[str, Any], health: Health, ready: Mapping[str, str]) -> Service:
     spec, status = row["Spec"], row.get("ServiceStatus") or {}
-    running = [
-        task
-        for task in tasks
-        if task["ServiceID"] == row["ID"] and task["Status"]["State"] == "running"
-    ]
-    lost_count = sum(task.get("NodeID") not in ready for task in running)
-    serving = [
-        task
-        for task in running
-        if is_serving(row) and task["DesiredState"] == "running" and task.get("NodeID") in ready
-    ]
+    serving = [task for task in health.running if not is_job(spec) and task["NodeID"] in ready]
     declared = [
         Port(
             entry.get("PublishedPort"), entry["TargetPort"], entry["Protocol"], entry["PublishMode"]
@@ -191,11 +180,12 @@ def _service(
         name=spec["Name"],
         mode="".join(spec["Mode"]).replace("Job", "-job").lower(),
         image=(spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""),
-        running=max(0, status.get("RunningTasks", 0) - lost_count),
-        desired=status.get("DesiredTasks", 0),
+        running=len(health.running),
+        desired=status.get("DesiredTasks", 0) if is_job(spec) else health.count,
         completed=status.get("CompletedTasks", 0),
         ports=tuple(port for entry in declared for port in _ports(entry, declared, serving, ready)),
         runs_once=(spec["TaskTemplate"].get("RestartPolicy") or {}).get("Condition") == "none",
+        between_runs=len(health.resting),
     )
 
 

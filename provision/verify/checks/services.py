@@ -5,58 +5,111 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
 from provision.access import homes, repairs, task_history
 from provision.access.swarm import answering_manager
-from provision.access.view import ClusterView, Finding, Node
+from provision.access.view import ClusterView, Finding, NoAnswer
+from provision.agent.docker.service_state import (
+    Health,
+    Row,
+    State,
+    assess,
+    by_replica,
+    is_current,
+    is_job,
+    is_paused,
+    restart_delay,
+)
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.docker.task_ends import is_server
+from provision.agent.engine_api import Engine
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.programs import ask
 from provision.verify.checks.swarm import LABEL
 
+_REPORT_SECONDS = 120.0
+"""How long after its start an Engine may report the tasks that ended with it."""
+
 
 @check("swarm.services", "every service runs all its replicas")
 def replicas(view: ClusterView) -> Iterator[Finding]:
-    manager = answering_manager(view)
-    services = view.engine(manager, "list the swarm's services").get("/services", {"status": True})
+    engine = view.engine(answering_manager(view), "list the swarm's services")
+    services = [
+        row
+        for row in engine.get("/services")
+        if not (is_job(row["Spec"]) or LABEL in (row["Spec"].get("Labels") or {}))
+    ]
+    if not services:
+        return
+    tasks, nodes = engine.get("/tasks"), engine.get("/nodes")
     for service in services:
-        spec, status = service["Spec"], service.get("ServiceStatus") or {}  # since Docker 20.10
-        desired, running = status.get("DesiredTasks", 0), status.get("RunningTasks", 0)
-        is_job = any("Job" in mode for mode in spec["Mode"])
-        if running >= desired or is_job or LABEL in (spec.get("Labels") or {}):
+        spec, health = service["Spec"], assess(service, tasks, nodes)
+        if len(health.running) >= health.count:
             continue
-        tasks = _tasks(view, manager, service["ID"])
-        ties = set(filter(homes.is_constraint, homes.constraints(spec)))
-        if ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))):
-            continue  # The check of the data says more.
-        ended = task_history.ended(spec, tasks)
-        stopped = [task_history.was_stopped(view, task) for task in ended]
-        unfinished = [
-            task
-            for task, was_stopped in zip(ended, stopped, strict=True)
-            if task["Status"]["State"] != "complete"
-            or (is_server(spec) if was_stopped is None else was_stopped)
-        ]
-        running += len(ended) - len(unfinished)
-        if running >= desired:
+        stopped = {task["ID"]: task_history.was_stopped(view, task) for task in health.exited}
+        health = assess(service, tasks, nodes, stopped, _lacks_data(view, spec))
+        # The check of the data says more about a service that waits for it.
+        if not health.missing or health.state is State.WAITING_FOR_DATA:
             continue
-        name, stack = spec["Name"], (spec.get("Labels") or {}).get(STACK_LABEL)
+        name = spec["Name"]
+        own = [t for t in tasks if t["ServiceID"] == service["ID"] and is_current(service, t)]
         finding = Finding(
-            f"service {name}", f"runs {running} of {desired} replicas", _reason(tasks)
+            f"service {name}",
+            f"runs {health.count - health.missing} of {health.count} replicas",
+            _reason(health.dead or health.failed or own),
         )
-        if unfinished:
-            finding = replace(finding, reason=_reason([dict(task) for task in unfinished]))
-            yield _not_restarted(view, spec, finding, was_stopped=any(stopped))
-        elif stack and (service.get("UpdateStatus") or {}).get("State") == "paused":
-            back = repairs.provision("deploy rollback", stack, to="return to the last good release")
+        if health.dead:
+            yield _not_restarted(view, spec, finding, was_stopped=any(stopped.values()))
+        elif health.stalled and all(
+            stopped.get(task["ID"]) or _ended_with_node(view, task) for task in health.stalled
+        ):
+            yield _interrupted(view, spec, health, finding)
+        elif is_paused(service) and not health.is_paused_by_success:
             reason = f"{finding.reason}, and its update is paused"
-            yield replace(finding, reason=reason, choices=(_logs(name), back))
+            choices = _logs(name), _way_back(engine, spec)
+            yield replace(finding, reason=reason, choices=choices, is_final=bool(health.stalled))
+        elif health.stalled:
+            reason = f"{finding.reason}, and its restart delay is {restart_delay(spec):.0f} s"
+            choices = _logs(name), start_again(name)
+            yield replace(finding, reason=reason, choices=choices, is_final=True)
         else:
             listing = repairs.provision("docker service ps", name, to="see why, if this lasts")
             yield replace(finding, hint=f"run `{listing.line}`", choices=(listing,))
+
+
+def _lacks_data(view: ClusterView, spec: homes.Spec) -> bool:
+    ties = set(filter(homes.is_constraint, homes.constraints(spec)))
+    return bool(ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))))
+
+
+def _way_back(engine: Engine, spec: homes.Spec) -> repairs.Repair:
+    stack = (spec.get("Labels") or {}).get(STACK_LABEL)
+    releases = {"label": ["provision.release", f"{STACK_LABEL}={stack}"]}
+    if stack and engine.get("/configs", {"filters": releases}):
+        return repairs.provision("deploy rollback", stack, to="return to the last good release")
+    return repairs.by_hand("deploy a version that works")
+
+
+def _ended_with_node(view: ClusterView, task: Row) -> bool:
+    """Return whether a task has lost its node, or its end was reported as its Engine started."""
+    status = task["Status"]
+    if status["State"] in ("shutdown", "orphaned") or "constraints" in status.get("Err", ""):
+        return True
+    with suppress(NoAnswer):
+        if node := task_history.node_of(view, task):
+            created, ended = map(task_history.seconds, (task["CreatedAt"], status["Timestamp"]))
+            started = ask(view, node, "engine_start")
+            return bool(created < started <= ended < started + _REPORT_SECONDS)
+    return False
+
+
+def _interrupted(view: ClusterView, spec: homes.Spec, health: Health, finding: Finding) -> Finding:
+    reason = f"it was interrupted, and its restart delay is {restart_delay(spec):.0f} s"
+    finding, start = replace(finding, reason=reason), start_again(spec["Name"])
+    if health.running or _may_leave_data(view, spec):  # The command replaces all its tasks.
+        return replace(finding, choices=(start,))
+    return replace(finding, repair=start, is_final=True)
 
 
 def _not_restarted(
@@ -68,14 +121,20 @@ def _not_restarted(
         finding, reason=f"{reason}, and its restart policy does not replace it", is_final=True
     )
     start = start_again(name)
-    is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in homes.constraints(spec))
-    is_tied |= homes.has_home(spec) or "provision.pinned" in (spec.get("Labels") or {})
-    if homes.data_of(spec) and homes.replicas(spec) and len(view.nodes) > 1 and not is_tied:
+    if _may_leave_data(view, spec):
         tie = repairs.provision("cluster home", name, to="tie it to its data first")
         return replace(finding, choices=(tie, replace(start, purpose="start it on any node")))
     if was_stopped and spec["TaskTemplate"]["RestartPolicy"].get("Condition") == "on-failure":
         return replace(finding, repair=start)
     return replace(finding, choices=(_logs(name), start))
+
+
+def _may_leave_data(view: ClusterView, spec: homes.Spec) -> bool:
+    is_tied = any(re.match(r"node\.(id|hostname) *==", text) for text in homes.constraints(spec))
+    is_tied |= homes.has_home(spec) or "provision.pinned" in (spec.get("Labels") or {})
+    return bool(
+        homes.data_of(spec) and homes.replicas(spec) and len(view.nodes) > 1 and not is_tied
+    )
 
 
 def start_again(service: str) -> repairs.Repair:
@@ -99,7 +158,7 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
     now = task_history.seconds(engine.get("/info")["SystemTime"])
     for service in (row for row in engine.get("/services") if row["ID"] in suspects):
         name = service["Spec"]["Name"]
-        for history in task_history.by_replica(tasks[service["ID"]]):
+        for history in by_replica(tasks[service["ID"]]):
             if not (failed := task_history.crashes(history, now)):
                 continue
             node = task_history.node_of(view, failed[0])
@@ -114,15 +173,9 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
             break
 
 
-def _tasks(view: ClusterView, manager: Node, service: str) -> list[dict[str, Any]]:
-    """Return the tasks of a service, the latest first. Raises NoAnswer."""
-    query = {"filters": {"service": [service]}}
-    tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
-    return sorted(tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
-
-
-def _reason(tasks: list[dict[str, Any]]) -> str:
+def _reason(tasks: list[Row]) -> str:
     """Return the latest error of a service's tasks, or else the state of the latest task."""
+    tasks = sorted(tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
     if errors := [task["Status"]["Err"] for task in tasks if task["Status"].get("Err")]:
         return str(errors[0])
     states = [task["Status"]["State"] for task in tasks if task["Status"]["State"] != "running"]

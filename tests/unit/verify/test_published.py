@@ -55,7 +55,8 @@ def view(
         "/nodes": [{"ID": n.name, "Description": {"Hostname": n.name}, **member} for n in NODES],
         "/tasks": [
             {"ServiceID": "s1", "NodeID": node, "DesiredState": "running", "Status": status}
-            for node in task_nodes
+            | {"Slot": slot, "CreatedAt": "", "Spec": {}}
+            for slot, node in enumerate(task_nodes, 1)
         ],
     }
     return ClusterView(NODES, LoopbackNodes(responses))

@@ -2,72 +2,79 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
-from provision.verify.checks import services
-from provision.verify.checks.base import ClusterView, Node
-from tests.unit.fake_nodes import FakeNodes
-
-NODE = Node("n1", "10.0.0.1", "manager", "server")
+from provision.access import task_history
+from provision.verify.checks import published, services
+from tests.unit.task_histories import recorded, view_of
 
 
-def service(running: int, desired: int, **spec: Any) -> dict[str, Any]:
-    return {
-        "ID": "s1",
-        "Spec": {"Name": "web", "Mode": {"Replicated": {}}, "TaskTemplate": {}, **spec},
-        "ServiceStatus": {"RunningTasks": running, "DesiredTasks": desired},
-    }
+@pytest.fixture(autouse=True)
+def undisturbed_node(monkeypatch):
+    monkeypatch.setattr(task_history, "was_stopped", lambda view, task: False)
+    monkeypatch.setattr(services, "ask", lambda view, node, question: 0)
 
 
-def findings(service_entry: dict[str, Any], *tasks: tuple[str, str, str]) -> list[str]:
-    """Return the findings about a service. Each task is a creation time, a state and an error."""
-    nodes = FakeNodes(
-        {
-            "/info": {"Swarm": {"ControlAvailable": True}},
-            "/services": [service_entry],
-            "/tasks": [
-                {"CreatedAt": created, "Status": {"State": state, "Err": error}}
-                for created, state, error in tasks
-            ],
-        }
-    )
-    return list(map(str, services.replicas.findings(ClusterView([NODE], nodes))))
+def findings(*rows):
+    return services.replicas.findings(view_of(*rows))
 
 
 def test_a_service_with_too_few_replicas_is_named_with_the_latest_error() -> None:
-    tasks = [
-        ("2026-01-01", "failed", "exit 1"),
-        ("2026-01-03", "running", ""),
-        ("2026-01-02", "rejected", "no such image"),
-    ]
-    assert findings(service(1, 3), *tasks) == [
-        "service web runs 1 of 3 replicas: no such image; run `provision docker service ps web`"
+    service, tasks = recorded("global, crashing")
+    tasks[-2]["Status"]["Err"] = "no such image"
+    assert list(map(str, findings(service, tasks))) == [
+        "service gloop runs 0 of 1 replicas: no such image; run `provision docker service ps gloop`"
     ]
 
 
 def test_without_an_error_the_state_of_the_latest_task_is_the_reason() -> None:
-    (finding,) = findings(service(0, 1), ("2026-01-01", "preparing", ""))
-    assert "0 of 1 replicas: preparing;" in finding
+    service, tasks = recorded("server")
+    tasks[-1]["Status"]["State"] = "preparing"
+    (finding,) = findings(service, tasks)
+    assert "1 of 2 replicas: preparing;" in str(finding)
 
 
 @pytest.mark.parametrize(
-    "listed",
-    [
-        service(3, 3),
-        service(0, 0),
-        service(0, 1, Mode={"ReplicatedJob": {}}),
-        service(0, 1, Labels={"provision.probe": "1"}),
-        service(0, 1, TaskTemplate={"RestartPolicy": {"Condition": "on-failure"}}),
-    ],
-    ids=["complete", "scaled to 0", "job", "of a check", "has ended"],
+    "name", ["server", "job, failed", "one-shot", "periodic", "periodic, updated", "worker"]
 )
-def test_complete_services_jobs_and_probes_are_not_reported(listed: dict[str, Any]) -> None:
-    assert findings(listed, ("2026-01-01", "complete", "")) == []
+def test_healthy_services_and_jobs_are_not_reported(name) -> None:
+    assert findings(*recorded(name)) == []
+
+
+@pytest.mark.parametrize(
+    "settings", [{"Labels": {"provision.probe": "1"}}, {"Mode": {"Replicated": {"Replicas": 0}}}]
+)
+def test_probes_and_services_without_replicas_are_not_reported(settings) -> None:
+    service, tasks = recorded("tight loop")
+    service["Spec"] |= settings
+    assert findings(service, tasks) == []
 
 
 def test_a_service_that_keeps_exiting_after_restarts_is_a_finding() -> None:
-    tasks = [("2026-01-02", "ready", ""), ("2026-01-01", "complete", "")]
-    (finding,) = findings(service(0, 1), *tasks)
-    assert "0 of 1 replicas: its containers exit with status 0;" in finding
+    (finding,) = findings(*recorded("tight loop"))
+    assert "0 of 1 replicas: its containers exit with status 0;" in str(finding)
+
+
+def test_a_failed_run_is_repeated_unasked_only_if_it_ended_with_its_engine(monkeypatch) -> None:
+    service, tasks = recorded("periodic, failed")
+    (finding,) = findings(service, tasks)
+    assert finding.reason == "task: non-zero exit (3), and its restart delay is 3600 s"
+    assert (finding.is_final, finding.repair) == (True, None)
+
+    started = task_history.seconds(tasks[0]["Status"]["Timestamp"]) - 1
+    monkeypatch.setattr(services, "ask", lambda view, node, question: started)
+    (finding,) = findings(service, tasks)
+    assert finding.repair == services.start_again("broken")
+
+
+@pytest.mark.parametrize("releases", [[], [{"ID": "c1"}]])
+def test_a_rollback_is_advised_only_for_a_stack_with_a_release(releases) -> None:
+    service, tasks = recorded("periodic, update failed")
+    service["Spec"]["Labels"] = {"com.docker.stack.namespace": "shop"}
+    (finding,) = findings(service, tasks, releases)
+    assert ("deploy rollback shop" in finding.choices[-1].line) == bool(releases)
+
+
+def test_the_list_of_services_counts_replicas_between_runs() -> None:
+    (listed,) = published.list_services(view_of(*recorded("periodic, global")))
+    assert (listed.running, listed.between_runs, listed.desired) == (0, 1, 1)

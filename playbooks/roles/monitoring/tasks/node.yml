@@ -47,6 +47,15 @@
       diff: false
       no_log: true
 
+    - name: Install the module that assesses services
+      ansible.builtin.copy:
+        src: service_state.py
+        dest: /usr/local/lib/provision/
+        owner: root
+        group: root
+        mode: "0644"
+        directory_mode: "0755"
+
     - name: Install the programs
       ansible.builtin.copy:
         src: "{{ item }}"

@@ -14,12 +14,18 @@ from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleFailed, ModuleTask
 from tests.unit.agent.docker.fake_engine import FakeEngine
+from tests.unit.task_histories import recorded
 
 SERVICE = {
     "Name": "st_web",
     "Mode": {"Replicated": {"Replicas": 1}},
     "TaskTemplate": {"ContainerSpec": {"Image": "web:1"}},
 }
+
+
+def task_row(state: str, service: str = "s1", **fields: str) -> dict[str, object]:
+    row = {"ID": "t1", "ServiceID": service, "Slot": 1, "CreatedAt": "2", "DesiredState": "running"}
+    return row | {"Spec": SERVICE["TaskTemplate"], "Status": {"State": state}, **fields}
 
 
 @pytest.fixture
@@ -31,13 +37,9 @@ def fake(tmp_path: Path) -> Iterator[FakeEngine]:
         fake.answers["GET", f"/{kind}"] = (200, b"[]")
 
     def create(body: object) -> dict[str, str]:
-        running_counts = iter([0, 0, 1, 1, 1])
-
-        def list_services(body: object) -> list[object]:
-            status = {"RunningTasks": next(running_counts), "DesiredTasks": 1}
-            return [{"ID": "s1", "Spec": SERVICE, "ServiceStatus": status}]
-
-        fake.answers["GET", "/services"] = (200, list_services)
+        states = iter(["preparing", "starting", "running"])
+        fake.answers["GET", "/tasks"] = (200, lambda body: [task_row(next(states))])
+        fake.answers["GET", "/services"] = (200, lambda body: [{"ID": "s1", "Spec": SERVICE}])
         fake.answers["GET", "/services/s1"] = (200, {"ID": "s1", "Spec": SERVICE})
         return {"ID": "s1"}
 
@@ -94,25 +96,67 @@ def test_a_stack_sends_credentials_only_with_registry_auth(
 
 
 def test_a_task_on_a_node_that_is_down_does_not_count(fake: FakeEngine) -> None:
-    service = {"ID": "s1", "Spec": SERVICE, "ServiceStatus": {"RunningTasks": 2, "DesiredTasks": 1}}
-    lost_task = {"ID": "t1", "ServiceID": "s1", "Status": {"State": "running"}}
+    service = {"ID": "s1", "Spec": SERVICE}
+    lost_task = task_row("running", NodeID="n2", DesiredState="shutdown", CreatedAt="1")
     fake.answers["GET", "/services"] = (200, lambda body: [service])
     fake.answers["GET", "/services/s1"] = (200, service)
     fake.answers["GET", "/nodes"] = (200, lambda body: [{"ID": "n2", "Status": {"State": "down"}}])
-    fake.answers["GET", "/tasks"] = (200, lambda body: [lost_task])
+    fake.answers["GET", "/tasks"] = (200, lambda body: [lost_task, task_row("running")])
     lines: list[str] = []
     convergence.Watch(Engine(fake.host), "stack st", {}, []).wait(0, lines.append)
     assert lines == []  # There is nothing to wait for.
 
 
 def test_another_order_of_the_same_services_is_no_progress(fake: FakeEngine) -> None:
-    def listing(names, running):
-        status = {"RunningTasks": running, "DesiredTasks": 1}
-        return [{"ID": n, "Spec": {**SERVICE, "Name": n}, "ServiceStatus": status} for n in names]
+    def listing(names):
+        return [{"ID": name, "Spec": {**SERVICE, "Name": name}} for name in names]
 
-    listings, lines = iter([listing("ba", 0), listing("ab", 0), listing("ab", 1)]), []
+    listings, lines = map(listing, ["ba", "ab", "ab"]), []
+    tasks = ([task_row(state, name) for name in "ab"] for state in ("new", "new", "running"))
+    fake.answers["GET", "/tasks"] = (200, lambda body: next(tasks))
     fake.answers["GET", "/services"] = (200, lambda body: next(listings))
-    for row in listing("ab", 0):
+    for row in listing("ab"):
         fake.answers["GET", f"/services/{row['ID']}"] = (200, row)
     convergence.Watch(Engine(fake.host), "stack", {}, ()).wait(60, lines.append)
     assert lines == ["a: 0/1; b: 0/1\n", "all tasks are running\n"]
+
+
+def watch(fake: FakeEngine, service, tasks) -> str:
+    """Look once at a service that was just changed, and return why the wait fails."""
+    fake.answers["GET", "/services"] = (200, lambda body: [service])
+    fake.answers["GET", f"/services/{service['ID']}"] = (200, service)
+    fake.answers["GET", "/tasks"] = (200, lambda body: tasks)
+    with pytest.raises(ModuleFailed) as failure:
+        convergence.Watch(Engine(fake.host), "stack", {}, [service["Spec"]["Name"]]).wait(0, print)
+    return failure.value.message
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("scaled down", "two: 1/1, 1 stopping"),
+        ("periodic, updated", "not yet stable"),
+        ("periodic, update failed", "its update is paused"),
+        ("worker", "worker: 0/1, 1 between runs"),
+    ],
+)
+def test_a_wait_says_what_is_missing(fake: FakeEngine, name: str, text: str) -> None:
+    assert text in watch(fake, *recorded(name))
+
+
+def test_an_update_that_a_successful_run_has_paused_is_continued(fake: FakeEngine) -> None:
+    (service, tasks), sent = recorded("periodic, partly updated"), []
+    fake.answers["POST", f"/services/{service['ID']}/update"] = (
+        200,
+        lambda b: sent.append(b) or {},
+    )
+    assert "3 between runs, updating" in watch(fake, service, tasks)
+    assert sent == [service["Spec"]]
+
+
+def test_the_log_and_errors_of_an_earlier_version_are_not_shown(fake: FakeEngine) -> None:
+    service, tasks = recorded("periodic, failed")
+    fake.answers["GET", f"/tasks/{tasks[0]['ID']}/logs"] = (200, b"\1\0\0\0\0\0\0\5oops\n")
+    assert "exit (3)\nlast log lines of broken:\n  | oops" in watch(fake, service, tasks)
+    service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = "new"
+    assert watch(fake, service, tasks).endswith("broken: 0/1")

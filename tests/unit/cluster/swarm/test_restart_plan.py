@@ -14,6 +14,7 @@ from provision.cluster.survey.restart import fates, of_restart, services_with_da
 from provision.cluster.survey.tasks import Schedule, Task
 from provision.cluster.swarm.placement import Slot, pending_moves
 from tests.unit.fake_nodes import FakeNodes
+from tests.unit.task_histories import NODE, recorded, view_of
 
 WEB = Task("t1", "web", "s1", "a")
 DB = Task("t2", "db", "s2", "a")
@@ -134,6 +135,7 @@ def test_the_plan_names_every_task_and_running_container() -> None:
 
 def task(slot: int, node: str, state: str, error: str = "") -> dict[str, Any]:
     return {
+        "ID": f"{slot}{node}",
         "CreatedAt": "1" if node == "a" else "2",
         "ServiceID": "s1",
         "Slot": slot,
@@ -146,7 +148,10 @@ def task(slot: int, node: str, state: str, error: str = "") -> dict[str, Any]:
 def moves(*tasks: dict[str, Any], state: str = "ready") -> tuple[list[str], bool]:
     manager = Node("n1", "10.0.0.1", "manager", "server")
     view = ClusterView(
-        [manager], FakeNodes({"n1/tasks": list(tasks), "n1/nodes": [row("b", state=state)]})
+        [manager],
+        FakeNodes(
+            {"n1/services": [], "n1/tasks": list(tasks), "n1/nodes": [row("b", state=state)]}
+        ),
     )
     return pending_moves(view, manager, "a", [Slot("web", "s1", 1), Slot("web", "s1", 2)], True)
 
@@ -165,3 +170,15 @@ def test_waiting_is_hopeless_once_swarm_finds_no_node_and_all_nodes_have_reporte
     tasks = task(1, "b", "running"), task(2, "", "pending", "no suitable node")
     assert moves(*tasks) == (["1 of 2 replicas of web run elsewhere (no suitable node)"], True)
     assert not moves(*tasks, state="unknown")[1]
+
+
+@pytest.mark.parametrize(
+    ("name", "waits"), [("periodic", False), ("periodic, failed", False), ("worker", True)]
+)
+@pytest.mark.parametrize("has_moved", [False, True])
+def test_a_drain_does_not_wait_for_the_next_run_of_a_periodic_service(name, waits, has_moved):
+    service, tasks = recorded(name)
+    drained = "another node" if has_moved else tasks[0]["NodeID"]
+    slots = [Slot(name, service["ID"], 1)]
+    reasons, _ = pending_moves(view_of(service, tasks), NODE, drained, slots, True)
+    assert bool(reasons) == waits

@@ -1,0 +1,1 @@
+../../../../provision/agent/docker/service_state.py
