@@ -7,7 +7,7 @@ location. So a check can quote what it likes, as long as it says where the mista
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from provision.errors import Location
@@ -49,7 +49,8 @@ class Confidential:
 
     def add_setting(self, filled: str, variables: Mapping[str, str]) -> None:
         """Note a setting with the variables in it. The reader may split it and quote a part."""
-        for part in (*variables.values(), *_FIELD.findall(filled), *_WORD.findall(filled)):
+        paths = (value.lstrip("./~") for value in variables.values())  # as in an absolute path
+        for part in (*variables.values(), *paths, *_FIELD.findall(filled), *_WORD.findall(filled)):
             names = [name for name, value in variables.items() if part in value or value in part]
             if len(part) >= _MIN_PART:
                 self._parts.setdefault(part, f"${{{names[0]}}}" if len(names) == 1 else HIDDEN)
@@ -71,11 +72,25 @@ class Confidential:
             else rf"(?<![^\W_])({re.escape(value)})(?![^\W_])"
             for value in present
         )
-        return re.sub(
-            rf"(?i){pattern}|\$\{{\w+\}}",
-            lambda match: known[present[match.lastindex - 1]] if match.lastindex else match[0],
-            text,
-        )
+        # A value such as postgres is in /var/lib/postgresql by chance. A gap would give it away.
+        written = [
+            match.span()
+            for public in (*self._public, self.folder.lower())
+            if public in lowered and len(public.split()) == 1
+            for match in re.finditer(re.escape(public), text, re.IGNORECASE)
+        ]
+
+        def mask(match: re.Match[str]) -> str:
+            is_written = any(
+                start <= match.start() and match.end() <= end for start, end in written
+            )
+            return (
+                match[0]
+                if is_written or not match.lastindex
+                else known[present[match.lastindex - 1]]
+            )
+
+        return re.sub(rf"(?i){pattern}|\$\{{\w+\}}", mask, text)
 
     def hide_result(self, result: Mapping[str, Any]) -> dict[str, Any]:
         """Return the result of a deployment without values in its messages and differences."""
@@ -135,12 +150,14 @@ class GuardedLocation(Location):
     Parameters:
         is_quotable: errors may show lines of the file.
         written, filled: the text at this place, before and after its variables were replaced.
+        quoting: the variables that have brought quotes or backslashes into that text.
     """
 
     # A copy has only the fields of Location, and then these defaults.
     _confidential = Confidential()
     _is_quotable = False
     _written = _filled = ""
+    quoting: Sequence[str] = ()
 
     def __init__(
         self,
@@ -150,6 +167,7 @@ class GuardedLocation(Location):
         is_quotable: bool = False,
         written: str = "",
         filled: str = "",
+        quoting: Sequence[str] = (),
     ) -> None:
         super().__init__(at.file, at.line, at.column)
         # These are no fields of the frozen dataclass, so that repr and asdict leave them out.
@@ -158,6 +176,7 @@ class GuardedLocation(Location):
             _is_quotable=is_quotable,
             _written=written,
             _filled=filled,
+            quoting=quoting,
         )
 
     def excerpt(self, context: int = 1) -> str:

@@ -23,6 +23,7 @@ ASSIGNMENT = re.compile(
     [ \t]*(?:\#[^\n]*)?(?:\n|\Z)""",
     re.VERBOSE | re.DOTALL,
 )
+OPENING_QUOTE = re.compile(r"""(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*[=:][ \t]*['"]""")
 _ESCAPES = {"n": "\n", "r": "\r", "t": "\t", "\\": "\\", '"': '"', "$": "$$"}
 _LITERAL_DOLLAR = re.compile(r"\$\$|\$(?![A-Za-z_{])")
 _QUOTE_HINT = "put the value in single quotes to keep its dollar signs"
@@ -56,11 +57,18 @@ def parse_dotenv(
             # An error with a location would show the line, which may contain a password.
             raise DataError(
                 f"line {at.line} of {name} does not define a variable",
-                hint="write NAME=value, close its quotes, or put # in front of a comment",
+                hint=line_hint(text, position),
             )
         position = line.end()
         if (value := assigned_value(line, known, at, warnings)) is not None:
             values[line["name"]] = value
+
+
+def line_hint(text: str, position: int) -> str:
+    """Return the hint for the invalid line that starts at a position."""
+    if opening := OPENING_QUOTE.match(text, position):
+        return f"close the quote of {opening[1]} at the end of its value"
+    return "write NAME=value, quote a value of several lines, or start a comment with #"
 
 
 def assigned_value(

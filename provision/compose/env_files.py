@@ -8,11 +8,16 @@ line never changes the meaning of the others.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
 
 from provision.compose.confidential import GuardedLocation
-from provision.compose.dotenv import ASSIGNMENT, assigned_value, parse_dotenv
+from provision.compose.dotenv import (
+    ASSIGNMENT,
+    OPENING_QUOTE,
+    assigned_value,
+    line_hint,
+    parse_dotenv,
+)
 from provision.compose.section import Section
 from provision.compose.sources import Source, read_file
 from provision.errors import DataError, Location
@@ -61,18 +66,39 @@ def read_env_files(
             values |= parse_dotenv(content, path, {**values, **variables}, warnings)
             continue
         values |= (literal := _literally(content, path, variables, warnings, is_raw=mode == "raw"))
-        with suppress(DataError):
-            parsed = {} if mode else parse_dotenv(content, path, variables, [])
-            if names := [
-                name for name, value in literal.items() if parsed.get(name, value) != value
-            ]:
-                warning = (
-                    f"env_file {path} keeps the quotes, comments and dollar signs in "
-                    f"{', '.join(names)}, which `docker compose` would interpret; add "
-                    f"{_SETTING} to read it that way, or `literal` to keep a password in use"
-                )
-                warnings += [] if warning in warnings else [warning]
+        for text in () if mode else _other_readings(content, literal, variables):
+            warning = f"env_file {path} {text}"
+            warnings += [] if warning in warnings else [warning]
     return values
+
+
+def _other_readings(
+    content: str, literal: Mapping[str, str], variables: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield warnings about the values that `docker compose` would read differently, or refuse."""
+    parsed: dict[str, str | None] = {}
+    content, end = content.lstrip("\ufeff").replace("\r\n", "\n"), 0
+    for start in (line.end() for line in re.finditer(r"(?m)^[^\S\n]*", content)):
+        if start < end:
+            continue
+        if line := ASSIGNMENT.match(content, start):
+            name, end = line["name"], line.end()
+            try:
+                value = assigned_value(line, {**literal, **variables}, Location(name), [])
+                parsed[name] = literal.get(name) if value is None else value
+            except DataError:
+                parsed[name] = None
+        elif opening := OPENING_QUOTE.match(content, start):
+            yield (
+                f"keeps the quote that starts the value of {opening[1]} and does not end it; close "
+                "it, or add `x-provision: {env_file: literal}` if it belongs to the value"
+            )
+    if names := [name for name, value in literal.items() if parsed.get(name, value) != value]:
+        yield (
+            f"keeps the quotes, comments and dollar signs in {', '.join(names)}, which "
+            f"`docker compose` would interpret; add {_SETTING} to read it that way, or `literal` "
+            "to keep a password in use"
+        )
 
 
 def _literally(
@@ -95,7 +121,7 @@ def _literally(
             raise DataError(
                 f"line {number} of {name} does not define a variable",
                 at=at,
-                hint="write KEY=value, quote a value of several lines, or start a comment with #",
+                hint=line_hint(content, line.start(1)),
             )
         if key and (value is not None or key in variables):
             values[key] = str(variables[key]) if value is None else value

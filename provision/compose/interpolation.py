@@ -76,7 +76,9 @@ class Variables:
         if not self._inserted:
             return LocatedStr(text, self._guard(location), unsafe=True)
         self._confidential.add_setting(text, self._inserted)
-        return LocatedStr(text, self._guard(location, written=data, filled=text), unsafe=True)
+        quoting = [name for name, value in self._inserted.items() if set(value) & set("'\"\\")]
+        guarded = self._guard(location, written=data, filled=text, quoting=quoting)
+        return LocatedStr(text, guarded, unsafe=True)
 
     def text(self, text: str, at: Location) -> str:
         """Return a string with its variables replaced. Raises the same errors as ``fill``."""

@@ -247,7 +247,10 @@ class Section:
             return self.texts(key)
         matches = list(_WORD.finditer(self.text(key) or ""))
         if any(match["open"] for match in matches):
-            raise self.invalid(key, "a command line", "close its quote, or remove the last \\")
+            hint = "close its quote, or remove the last \\"
+            if names := " or ".join(getattr(self.location(key), "quoting", ())):
+                hint = f"write it as a list, because the value of {names} has a quote or a \\"
+            raise self.invalid(key, "a command line", hint)
         return [_QUOTED.sub(_unquote, match["word"]) for match in matches if match["word"]]
 
 

@@ -214,3 +214,28 @@ def test_a_result_shows_neither_old_nor_new_values(later):
     assert shown["diff"]["before"]["a"]["TaskTemplate.ContainerSpec.Image"] == "web0"
     environment = shown["diff"]["after"]["a"]["TaskTemplate.ContainerSpec.Env"]
     assert environment == ["A=********", "B=******** (new)"]
+
+
+@pytest.mark.parametrize("line", ['OPEN="canary', "OPEN=${canary"])
+def test_a_line_that_compose_refuses_hides_no_other_warning(line):
+    Path("app.env").write_text(f"FIRST='canary'\n{line}\nLAST=canary # comment\n")
+    errors, output = attempt("services: {a: {image: a, env_file: app.env}}")
+    assert not errors
+    assert all(name in output for name in ("FIRST", "OPEN", "LAST"))
+
+
+def test_an_open_quote_is_reported_with_its_variable():
+    text = "services: {a: {image: a, command: run $V}}"
+    assert "the value of V has a quote" in attempt(text, "canary'")[1]
+    Path(".env").write_text("TOKEN='canary\n")
+    assert "close the quote of TOKEN" in attempt(text)[1]
+
+
+def test_a_path_that_contains_a_value_by_chance_stays_whole():
+    text = "services: {a: {image: a, user: $V, hostname: $W, volumes: [/lib/postgresql, '$D:/d']}}"
+    variables = {"V": "postgres", "W": "srv/app", "D": "./volumes/rows"}
+    hide = load(text, variables=variables).confidential.hide
+    assert (
+        hide("/srv/app/x at /lib/postgresql: -Upostgres") == "/srv/app/x at /lib/postgresql: -U${V}"
+    )
+    assert hide("/srv/app/volumes/rows", parts=True) == "/srv/app/${D}"
