@@ -12,8 +12,9 @@ from typing import Any
 from provision.compose.confidential import Confidential, GuardedLocation
 from provision.compose.dotenv import parse_dotenv
 from provision.compose.interpolation import Variables
-from provision.compose.long_form import ORIGINS, LongForm
+from provision.compose.long_form import IDENTITY_KEY, ORIGINS, LongForm
 from provision.compose.mistakes import Mistakes
+from provision.compose.reading import Reading
 from provision.compose.section import Section
 from provision.compose.sources import Source, places_of
 from provision.errors import DataError, Location
@@ -38,12 +39,14 @@ class Document:
         warnings: messages about unset variables and ignored keys.
         at: the last file.
         confidential: the values and files that others must not see.
+        adopts_reading: a file asks for today's reading for running services too.
     """
 
     parts: Mapping[str, Section]
     warnings: list[str]
     at: Location | None = None
     confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
+    adopts_reading: bool = False
 
 
 def read_document(
@@ -51,6 +54,8 @@ def read_document(
     variables: Mapping[str, str],
     ignored_keys: Sequence[str] = (),
     mistakes: Mistakes | None = None,
+    reading: Reading = Reading.STACK,
+    confidential: Confidential | None = None,
 ) -> Document:
     """Read compose files and merge them. Later files override earlier ones.
 
@@ -58,17 +63,22 @@ def read_document(
         variables: the values for ``${NAME}``.
         ignored_keys: more top-level keys to accept.
         mistakes: receives the errors after which reading can continue.
+        confidential: that of another reading of the project, to add to.
 
     Raises:
         DataError: a file is not YAML or not a compose file, or a required variable is not set.
     """
-    confidential = Confidential(sources[0].folder if sources else "")
-    reader = _Reader(variables, ignored_keys, mistakes or Mistakes(stops=True), [], confidential)
+    confidential = confidential or Confidential(sources[0].folder if sources else "")
+    reader = _Reader(
+        variables, ignored_keys, mistakes or Mistakes(stops=True), [], confidential, reading
+    )
     merged = reader.read(sources)
     at = Location(sources[-1].name) if sources else Location("compose")
+    for name, service in merged["services"].items() if reading is Reading.COMPOSE else ():
+        reader.long_form().finish(name, service, GuardedLocation(at, confidential))
     parts = {part: Section(merged[part], part, GuardedLocation(at, confidential)) for part in PARTS}
     warnings = [confidential.hide(warning, parts=True) for warning in reader.warnings]
-    return Document(parts, warnings, at if sources else None, confidential)
+    return Document(parts, warnings, at if sources else None, confidential, reader.adopts_reading)
 
 
 @dataclass
@@ -80,6 +90,8 @@ class _Reader:
     mistakes: Mistakes
     warnings: list[str]
     confidential: Confidential
+    reading: Reading
+    adopts_reading: bool = False
     env_reading: str | None = None
     chain: tuple[str, ...] = ()
 
@@ -119,7 +131,12 @@ class _Reader:
         ):
             self.confidential.files.add(source.name)
         data = Variables(
-            self.variables, self.warnings, self.mistakes, self.confidential, is_quotable=is_quotable
+            self.variables,
+            self.warnings,
+            self.mistakes,
+            self.confidential,
+            is_quotable=is_quotable,
+            keeps_dollars=self.reading is not Reading.STACK,
         ).fill(data, start)
         # This includes the files that a profile, a later file or a mistake keeps from being read.
         for entry in (
@@ -137,12 +154,18 @@ class _Reader:
                 _check_version(file)
             own = file.section("x-provision")
             self.env_reading = own.choice("env_file", ("compose", "literal")) or self.env_reading
+            self.adopts_reading |= bool(own.choice("compose", ("2",)))
         return file, replaced
 
-    def _expand(self, part: str, data: Any, source: Source) -> Any:
-        long_form = LongForm(self.variables, self.warnings, self.mistakes, self.confidential)
+    def long_form(self) -> LongForm:
+        long_form = LongForm(
+            self.variables, self.warnings, self.mistakes, self.confidential, self.reading
+        )
         long_form.env_reading = self.env_reading
-        entries = long_form.expand(part, data, source)
+        return long_form
+
+    def _expand(self, part: str, data: Any, source: Source) -> Any:
+        entries = self.long_form().expand(part, data, source)
         for service in (entries or {}).values() if self.chain and part == "services" else ():
             build = service.get("build")
             if isinstance(build, dict) and (context := build.get("context")):
@@ -182,7 +205,8 @@ class _Reader:
         values: dict[str, str] = {}
         for file in env_files:
             self.confidential.files.add(file.name)
-            values |= parse_dotenv(file.content, file.name, self.variables, self.warnings)
+            text = self.reading.with_line_feeds(file.content)
+            values |= parse_dotenv(text, file.name, self.variables, self.warnings)
         reader = replace(self._enter(sources[0].name, at), variables={**values, **self.variables})
         merged = reader.read([replace(included, folder=folder) for included in sources])
         for service in merged["services"].values():
@@ -320,12 +344,14 @@ def _merge_lists(name: str, earlier: list[Any], later: list[Any]) -> LocatedList
     return merged
 
 
-def _identity(name: str, entry: dict[str, Any]) -> Any:
+def _identity(name: str, entry: Any) -> Any:
     """Return what an entry of the list ``name`` has in common with the one that it replaces."""
+    if not isinstance(entry, dict):  # the short form in build.secrets
+        return entry
     if name == "ports":
         # A port can be written as 80 or "80".
         published, protocol = str(entry.get("published") or 0), entry.get("protocol") or "tcp"
         if published != "0":
             return published, protocol
         return str(entry.get("target")), protocol, entry.get("mode") or "ingress"
-    return str(entry.get(_IDENTITY_KEYS[name]))
+    return str(entry.get(IDENTITY_KEY) or entry.get(_IDENTITY_KEYS[name]))

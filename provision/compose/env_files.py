@@ -8,7 +8,8 @@ line never changes the meaning of the others.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 
 from provision.compose.confidential import GuardedLocation
 from provision.compose.dotenv import (
@@ -18,26 +19,38 @@ from provision.compose.dotenv import (
     line_hint,
     parse_dotenv,
 )
+from provision.compose.reading import Reading
 from provision.compose.section import Section
-from provision.compose.sources import Source, read_file
+from provision.compose.sources import Source, places_of, read_file
 from provision.errors import DataError, Location
 
 _SETTING = "`x-provision: {env_file: compose}`"
 
 
-def read_env_files(
-    service: Section,
-    source: Source,
-    variables: Mapping[str, str],
-    reading: str | None,
-    warnings: list[str],
-) -> dict[str, str]:
-    """Return the variables in a service's files. Raises DataError.
+@dataclass(frozen=True, slots=True)
+class EnvFile:
+    """An entry of ``env_file``, with the surroundings of the Compose file that names it.
 
     Parameters:
-        reading: ``compose`` or ``literal``. None is ``literal`` with a warning where that matters.
+        mode: ``compose``, ``literal`` or ``raw``. None is ``literal``, with warnings.
     """
-    values: dict[str, str] = {}
+
+    path: str
+    mode: str | None
+    is_optional: bool
+    at: Location
+    source: Source = field(repr=False)
+    variables: Mapping[str, str] = field(repr=False)
+
+    @property
+    def place(self) -> str:
+        return places_of(self.source, self.path)[0]
+
+
+def env_files_of(
+    service: Section, source: Source, variables: Mapping[str, str], mode: str | None
+) -> Iterator[EnvFile]:
+    """Yield a service's files, without reading them. Raises DataError."""
     given, at = service.raw("env_file"), service.location("env_file")
     for item in given if isinstance(given, list) else service.texts("env_file", single=True):
         entry = Section(
@@ -46,24 +59,33 @@ def read_env_files(
         entry.allow_only(("path", "required", "format"))
         if not (path := entry.text("path")):
             raise entry.invalid("path", "the name of a file")
+        own_mode, is_optional = entry.choice("format", ("raw",)), entry.flag("required") is False
+        yield EnvFile(path, own_mode or mode, is_optional, at, source, variables)
+
+
+def read_env_files(
+    files: Iterable[EnvFile], environment: Mapping[str, str], reading: Reading, warnings: list[str]
+) -> dict[str, str]:
+    """Return the variables in files, which may refer to ``environment``. Raises DataError."""
+    values: dict[str, str] = {}
+    for file in files:
+        path, mode, at, variables = file.path, file.mode, file.at, file.variables
         try:
             # The plain location keeps the reason intact for the comparison below.
             content = read_file(
-                source, path, Location(at.file, at.line, at.column), warnings
+                file.source, path, Location(at.file, at.line, at.column), warnings
             ).decode()
         except UnicodeDecodeError:
             raise DataError(f"{path} is not UTF-8", at=at) from None
         except DataError as error:
-            if entry.flag("required") is False and re.search(
-                "No such file|not found", error.message
-            ):
+            if file.is_optional and re.search("No such file|not found", error.message):
                 continue
             raise DataError(error.message, at=at, hint=error.hint) from None
-        mode = entry.choice("format", ("raw",)) or reading
+        content = reading.with_line_feeds(content)
         if mode == "compose":
             inherited = re.findall(r"(?m)^(\w+)\s*$", content)
             values |= {name: variables[name] for name in inherited if name in variables}
-            values |= parse_dotenv(content, path, {**values, **variables}, warnings)
+            values |= parse_dotenv(content, path, {**values, **environment, **variables}, warnings)
             continue
         values |= (literal := _literally(content, path, variables, warnings, is_raw=mode == "raw"))
         for text in () if mode else _other_readings(content, literal, variables):

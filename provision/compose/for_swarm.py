@@ -14,6 +14,7 @@ from typing import Any
 
 from provision.compose.build import build_secrets
 from provision.compose.document import Document, merge
+from provision.compose.long_form import is_loopback
 from provision.compose.mistakes import Mistakes
 from provision.compose.section import Section
 from provision.errors import DataError, did_you_mean
@@ -30,6 +31,12 @@ _BELOW_DEPLOY = {
     "scale": ("replicas",),
 }
 _WITHOUT_EFFECT = ("attach", "depends_on", "develop", "expose", "profiles")
+# A service does the same without these.
+_TUNING = (
+    "annotations", "blkio_config", "cpu_count", "cpu_percent", "cpu_shares", "cpuset",
+    "mem_swappiness", "memswap_limit", "oom_kill_disable", "storage_opt",
+)  # fmt: skip
+_RESTART_CONDITIONS = {"always": "any", "unless-stopped": "any", "no": "none"}
 _CONDITIONS = {
     "service_started": "started",
     "service_healthy": "healthy",
@@ -98,18 +105,30 @@ def translate(stack: str, document: Document, mistakes: Mistakes) -> dict[str, d
     for name, service in services.sections():
         settings = services.raw(name)
         implied = settings[IMPLIED_KEY] = Implied(is_awaited=name in awaited)
-        for rewrite in (_resources, _tmpfs):
+        for rewrite in (_resources, _tmpfs, _spellings):
             with mistakes.collect():
                 rewrite(service, settings)
         for imply in (_shared_memory, _alias):
             with _ignoring_mistakes(document.warnings):
                 imply(service, settings, implied)
         _restart(settings, implied)
-        for key in _WITHOUT_EFFECT:
+        with mistakes.collect():
+            document.warnings.extend(_unpublish_loopback(stack, name, services))
+        document.warnings.extend(
+            f"{service.location(key)}: {service.name}.{key} is ignored: a swarm has no such setting"
+            for key in _TUNING
+            if key in service
+        )
+        for key in (*_WITHOUT_EFFECT, *_TUNING):
             settings.pop(key, None)
     for name, network in networks.sections():
-        if network.raw("driver") == "bridge" and "driver_opts" not in network:
-            networks.raw(name)["driver"] = "overlay"
+        if network.raw("driver") == "bridge":
+            with mistakes.collect():
+                options = network.labels("driver_opts")
+                options.pop("com.docker.network.bridge.name", None)
+                # Other options can keep ports private or containers apart.
+                if options.keys() <= {"com.docker.network.driver.mtu"}:
+                    networks.raw(name).update(driver="overlay", driver_opts=options)
     return {
         f"{stack}_{name}": {f"{stack}_{other}": condition for other, condition in own.items()}
         for name, own in needs.items()
@@ -183,13 +202,60 @@ def _resources(service: Section, settings: dict[str, Any]) -> None:
     for key, keys in _BELOW_DEPLOY.items():
         if (value := settings.pop(key, None)) is not None:
             _default(settings, keys, value)
+    settings.pop("cpu_period", None)
+    if settings.pop("cpu_quota", None) and (quota := service.number("cpu_quota") or 0) > 0:
+        _default(settings, _BELOW_DEPLOY["cpus"], quota / (service.number("cpu_period") or 100_000))
+
+
+def _spellings(service: Section, settings: dict[str, Any]) -> None:
+    """Rewrite what only `docker compose` accepts, and has one evident meaning."""
+    condition = service.section("deploy").section("restart_policy").text("condition")
+    if condition in _RESTART_CONDITIONS:
+        policy = {"restart_policy": {"condition": _RESTART_CONDITIONS[condition]}}
+        settings["deploy"] = merge("deploy", settings["deploy"], policy)
+    if service.section("healthcheck").flag("disable"):
+        settings["healthcheck"].pop("test", None)
+    for key in ("ports", "volumes", "secrets", "configs"):
+        if entries := settings.get(key):
+            # Each repetition of a port without a published number publishes another one.
+            entries[:] = [
+                entry
+                for index, entry in enumerate(entries)
+                if entry not in entries[:index] or (key == "ports" and not entry.get("published"))
+            ]
+
+
+def _unpublish_loopback(stack: str, name: str, services: Section) -> Iterator[str]:
+    """Remove a service's ports that are not meant for the network, and yield a note about them."""
+    service = services.section(name)
+    private = [port for port in service.entries("ports") if is_loopback(port.raw("host_ip"))]
+    if not private:
+        return
+    ports = service.items("ports")
+    ports[:] = [port for port in ports if not is_loopback(port.get("host_ip"))]
+    for port in private:
+        if not port.number("target", 1):
+            raise port.invalid("target", "a port")
+    targets = list(dict.fromkeys(str(port.raw("target")) for port in private))
+    note = (
+        f"{service.name} does not publish port {', '.join(targets)} of 127.0.0.1 or ::1, because a "
+        f"swarm would open it to the network; services reach it at {name}:{targets[0]}, and "
+        f"`provision deploy exec {stack}_{name} COMMAND` runs a client beside it"
+    )
+    if tcp := [port for port in private if (port.text("protocol") or "tcp").lower() == "tcp"]:
+        target = tcp[0].raw("target")
+        note += (
+            f"; from this machine, use `provision ssh -L {tcp[0].raw('published') or target}:"
+            f"ADDRESS:{target} NODE`, with its container's address in "
+            "`provision ssh NODE docker network inspect docker_gwbridge`"
+        )
+    yield f"{private[0].at}: {private[0].at.hide(note)}"
 
 
 def _tmpfs(service: Section, settings: dict[str, Any]) -> None:
     settings.pop("tmpfs", None)
     mounts = list(service.items("volumes"))
-    for text in service.texts("tmpfs"):
-        target, _, words = text.partition(":")
+    for target, words in dict(text.partition(":")[::2] for text in service.texts("tmpfs")).items():
         options = dict(word.partition("=")[::2] for word in words.split(",") if word)
         if others := options.keys() - {"size", "mode", "ro", "rw", "noexec", "nosuid", "nodev"}:
             raise DataError(

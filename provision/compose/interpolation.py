@@ -28,6 +28,7 @@ class Variables:
         warnings: receives one warning per variable that has neither a value nor a default.
         confidential: receives the values that ``fill`` inserts.
         is_quotable: errors may show lines of the file.
+        keeps_dollars: a ``$`` without a name or a brace after it is text, and not a mistake.
     """
 
     def __init__(
@@ -38,7 +39,9 @@ class Variables:
         confidential: Confidential | None = None,
         *,
         is_quotable: bool = False,
+        keeps_dollars: bool = False,
     ) -> None:
+        self._keeps_dollars = keeps_dollars
         self._confidential = confidential or Confidential()
         self._guard = partial(
             GuardedLocation, confidential=self._confidential, is_quotable=is_quotable
@@ -102,6 +105,8 @@ class Variables:
                 raise _syntax_error(at)
             return self._expand_braces(text[start + 1 : end], at), end + 1
         name = _NAME.match(text, start)
+        if name is None and self._keeps_dollars:
+            return "$", start
         if name is None:
             raise _syntax_error(at)
         return self._value(name[0]), name.end()

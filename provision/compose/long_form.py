@@ -7,15 +7,19 @@ Source: https://docs.docker.com/reference/compose-file/services/
 
 from __future__ import annotations
 
+import ipaddress
+import posixpath
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from provision.compose.confidential import Confidential
-from provision.compose.env_files import read_env_files
+from provision.compose.env_files import EnvFile, env_files_of, read_env_files
 from provision.compose.mistakes import Mistakes
-from provision.compose.section import Section, text_of
+from provision.compose.reading import Reading
+from provision.compose.section import Section, text_of, without_none
 from provision.compose.sources import Source, bind_source, earlier_bind_source, read_file
 from provision.errors import DataError, Location
 from provision.located import LocatedDict, LocatedList, location_of
@@ -26,6 +30,10 @@ EARLIER_SOURCE_KEY = "x-\0earlier"
 """The key of a bind mount that holds the result of ``earlier_bind_source``."""
 PROJECT_KEY = "x-\0project"
 """The key of a bind mount that says whether its source is a file or folder of the project."""
+IDENTITY_KEY = "x-\0identity"
+"""The key of a list's entry that has the same value in the entry that it replaces."""
+_NULL = object()
+"""Stands for a null that replaces an earlier value, until the files are merged."""
 ORIGINS = ("file", "content", "environment", "external")
 """The keys that say where a secret or config comes from."""
 PROPAGATIONS = ("shared", "slave", "private", "rshared", "rslave", "rprivate")
@@ -35,7 +43,7 @@ _SECRET_KEYS = (
     "template_driver",
 )  # fmt: skip
 _PORT = re.compile(
-    r"^(?:(?:(?P<address>\[[0-9a-fA-F:.]+\]|[0-9.]+):)?(?P<published>\d+(?:-\d+)?)?:)?"
+    r"^(?:(?:(?P<address>\[[0-9a-fA-F:.]+\]|[0-9.]+|::1):)?(?P<published>\d+(?:-\d+)?)?:)?"
     r"(?P<target>\d+(?:-\d+)?)(?:/(?P<protocol>tcp|udp|sctp)?)?$",
     re.IGNORECASE,
 )
@@ -58,7 +66,9 @@ class LongForm:
         warnings: list[str] | None = None,
         mistakes: Mistakes | None = None,
         confidential: Confidential | None = None,
+        reading: Reading = Reading.STACK,
     ) -> None:
+        self._reading = reading
         self._confidential = confidential or Confidential()
         self.env_reading: str | None = None
         self._mistakes = mistakes or Mistakes(stops=True)
@@ -89,6 +99,19 @@ class LongForm:
                 )
         return expanded
 
+    def finish(self, name: str, service: dict[str, Any], at: Location) -> None:
+        """Complete a merged service of the reading COMPOSE in place."""
+        files = service.pop("env_file", None) or {}
+        service.update(_with_nulls(service))
+        section = Section(service, f"services.{name}", at)
+        written, service["environment"] = section.pairs("environment"), None
+        with self._mistakes.collect(name):
+            service["environment"] = self._over_files(written, files.values(), section)
+        with self._mistakes.collect(name):
+            if section.words("entrypoint") == []:
+                # A swarm drops an empty list. With this one, the Engine clears the image's.
+                service["entrypoint"] = [""]
+
     def _valid_settings(
         self, name: str, section: Section, service: LocatedDict, source: Source
     ) -> LocatedDict:
@@ -97,12 +120,16 @@ class LongForm:
         for keys in (together, *((key,) for key in section.names() if key not in together)):
             settings = LocatedDict({key: service.pop(key) for key in keys if key in service})
             with self._mistakes.collect(name):
-                service.update(self._service(section.only(*keys), settings, source))
+                settings = self._service(section.only(*keys), settings, source)
+                if self._reading is Reading.COMPOSE:
+                    _prepare_merge(section.only(*keys), settings)
+                service.update(settings)
         return service
 
     def _service(self, section: Section, service: LocatedDict, source: Source) -> LocatedDict:
+        port = partial(expand_port, allows_loopback=self._reading is not Reading.STACK)
         for key, expand_entry in (
-            ("ports", expand_port), ("volumes", _volume), ("secrets", _reference),
+            ("ports", port), ("volumes", _volume), ("secrets", _reference),
             ("configs", _reference),
         ):  # fmt: skip
             if key in section:
@@ -115,8 +142,8 @@ class LongForm:
             if isinstance(section.raw(key), str):
                 service[key] = [section.raw(key)]
         if "environment" in section or "env_file" in section:
-            service["environment"] = self._environment(section, source)
             service.pop("env_file", None)
+            service.update(self._environment(section, source))
         for key in ("labels", "sysctls"):
             if key in section:
                 service[key] = _located(section.labels(key), section.location(key))
@@ -141,21 +168,29 @@ class LongForm:
             mount[PROJECT_KEY] = is_inside or not path.startswith(("/", "~"))
             mount[EARLIER_SOURCE_KEY] = earlier_bind_source(source, path)
 
-    def _environment(self, section: Section, source: Source) -> LocatedDict:
-        values: dict[str, str | None] = dict(
-            read_env_files(section, source, self._variables, self.env_reading, self._warnings)
-        )
-        values.update(written := section.pairs("environment"))
-        environment = {
-            name: self._variables.get(name) if value is None else value
-            for name, value in values.items()
+    def _environment(self, section: Section, source: Source) -> dict[str, Any]:
+        files = list(env_files_of(section, source, self._variables, self.env_reading))
+        written = section.pairs("environment")
+        for name in (name for name in written if written[name] is None and name in self._variables):
+            written[name] = self._variables[name]
+            self._confidential.add_value(str(written[name]), name)
+        if self._reading is not Reading.COMPOSE:
+            return {"environment": self._over_files(written, files, section)}
+        # They are merged apart, because environment beats the env_file of a later file too.
+        return {
+            "environment": _located(written, section.location("environment")),
+            "env_file": {file.place: file for file in files},
         }
-        # A name without a value stays unset in the container if it is unset here.
-        defined = {name: value for name, value in environment.items() if value is not None}
-        for name, value in defined.items():
-            if written.get(name) is None:
-                self._confidential.add_value(str(value), name)
-        return _located(defined, section.location("environment"))
+
+    def _over_files(
+        self, written: Mapping[str, str | None], files: Iterable[EnvFile], service: Section
+    ) -> LocatedDict:
+        """Return the variables of a container. A name without a value stays unset."""
+        known = without_none(**written) if self._reading is Reading.COMPOSE else {}
+        values = read_env_files(files, known, self._reading, self._warnings)
+        for name, value in values.items():
+            self._confidential.add_value(value, name)
+        return _located(without_none(**{**values, **written}), service.location("environment"))
 
     def _with_content(self, section: Section, entry: LocatedDict, source: Source) -> LocatedDict:
         """Add the content of a secret or config to its entry."""
@@ -181,6 +216,37 @@ class LongForm:
         return entry
 
 
+def _prepare_merge(section: Section, service: dict[str, Any]) -> None:
+    """Give expanded settings the forms that are merged as by `docker compose`."""
+    _mark_nulls(service, "command", "entrypoint")
+    _mark_nulls(service.get("healthcheck"), "test")
+    _mark_nulls(service.get("environment"))
+    if isinstance(build := service.get("build"), dict):
+        _mark_nulls(build.get("args"))
+    for name, addresses in (service.get("extra_hosts") or {}).items():
+        service["extra_hosts"][name] = list(addresses)
+    for name in section.texts("depends_on") if isinstance(section.raw("depends_on"), list) else ():
+        service["depends_on"][name] = {"condition": "service_started", "required": True}
+    for key, folder in (("volumes", "/"), ("secrets", "/run/secrets"), ("configs", "/")):
+        for entry in service.get(key) or ():
+            target = str(entry.get("target") or entry.get("source"))
+            entry[IDENTITY_KEY] = posixpath.normpath(posixpath.join(folder, target))
+
+
+def _mark_nulls(data: Any, *keys: str) -> None:
+    """Let the nulls of some keys, or of all, replace earlier values."""
+    if isinstance(data, dict):
+        data.update({key: _NULL for key in keys or data if key in data and data[key] is None})
+
+
+def _with_nulls(data: Any) -> Any:
+    if not isinstance(data, dict):
+        return None if data is _NULL else data
+    copy = _copy(data)
+    copy.update({key: _with_nulls(value) for key, value in copy.items()})
+    return copy
+
+
 def _expand_list(
     section: Section, key: str, expand_entry: Callable[[str, Location], list[LocatedDict]]
 ) -> LocatedList:
@@ -197,7 +263,7 @@ def _expand_list(
     return expanded
 
 
-def expand_port(text: str, at: Location) -> list[LocatedDict]:
+def expand_port(text: str, at: Location, *, allows_loopback: bool = False) -> list[LocatedDict]:
     """Expand ``[published:]target[/protocol]``; a range becomes one mapping per port."""
     match = _PORT.match(text)
     if not match:
@@ -205,7 +271,9 @@ def expand_port(text: str, at: Location) -> list[LocatedDict]:
             f"'{text}' is not a port", at=at,
             hint='write "80", "8080:80", "8080:80/udp" or a range',
         )  # fmt: skip
-    refuse_address(match["address"], f"'{text}'", at)
+    address = match["address"] if allows_loopback and is_loopback(match["address"]) else None
+    if not address:
+        refuse_address(match["address"], f"'{text}'", at)
     targets = _port_range(match["target"], at)
     published = [] if match["published"] == "0" else _port_range(match["published"], at)
     if published and len(targets) == 1:
@@ -215,9 +283,18 @@ def expand_port(text: str, at: Location) -> list[LocatedDict]:
         raise DataError(f"'{text}': the two ranges differ in length", at=at)
     protocol = (match["protocol"] or "tcp").lower()
     return [
-        _mapping(at, target=target, published=port, protocol=protocol, mode="ingress")
+        _mapping(
+            at, target=target, published=port, protocol=protocol, mode="ingress", host_ip=address
+        )
         for target, port in zip(targets, published or unpublished, strict=True)
     ]
+
+
+def is_loopback(address: object) -> bool:
+    try:
+        return ipaddress.ip_address(str(address).strip("[]")).is_loopback
+    except ValueError:
+        return False
 
 
 def refuse_address(address: str | None, port: str, at: Location) -> None:
@@ -273,7 +350,10 @@ def _reference(name: str, at: Location) -> list[LocatedDict]:
 def _extra_hosts(section: Section) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each name. They are tuples, so that a later file replaces them."""
     if isinstance(section.raw("extra_hosts"), dict):
-        entries = [f"{name}={ip}" for name, ip in section.pairs("extra_hosts").items() if ip]
+        hosts = section.section("extra_hosts")
+        entries = [
+            f"{name}={ip}" for name in hosts.names() for ip in hosts.texts(name, single=True) if ip
+        ]
     else:
         entries = section.texts("extra_hosts")
     addresses: dict[str, tuple[str, ...]] = {}

@@ -33,6 +33,7 @@ class Stack:
         dependencies: maps a service to the others that come before it, each with its condition:
             ``started``, ``healthy`` or ``completed``.
         confidential: the values and files that others must not see.
+        readings: both readings of the files, if earlier releases read them differently.
     """
 
     name: str
@@ -46,6 +47,7 @@ class Stack:
     )
     dependencies: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
+    readings: Readings | None = field(default=None, repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""
@@ -55,6 +57,20 @@ class Stack:
             "configs": self.configs,
             "services": self.services,
         }
+
+
+@dataclass(frozen=True, slots=True)
+class Readings:
+    """What a project means today and what it meant up to 0.5.0, before any adaptation.
+
+    Parameters:
+        earlier: the stack, or the mistake that the project has in that reading.
+        earlier_files: the files of that reading, if they are other ones.
+    """
+
+    current: Stack
+    earlier: Stack | DataError
+    earlier_files: Sequence[str] = ()
 
 
 def load_stack(name: str, sources: Sequence[Source], variables: Mapping[str, str]) -> Stack:

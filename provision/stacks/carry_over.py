@@ -3,6 +3,9 @@
 `docker stack deploy` and earlier releases ignore some settings that provision applies today. Such
 a setting waits until the service's tasks are replaced for another reason. The service then gets a
 label, like every new one, which tells a later edit of these settings from an unchanged file.
+
+A setting that had another value in the earlier reading, such as a database's URL, does not change
+with the tasks. ``earlier_reading`` keeps it until the files adopt today's reading.
 """
 
 from __future__ import annotations
@@ -16,12 +19,12 @@ from provision.agent.docker.stack_specs import differences, keep_earlier_sources
 from provision.agent.docker.task_ends import is_job
 from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
 from provision.compose.stack import Stack
+from provision.stacks.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading
 
-LABEL, READING = "provision.compose", "1"
-"""The label of a service to which all settings apply, and the number of that reading."""
+__all__ = ["LABEL", "READING", "UNTIL", "carry_over", "is_carried_over"]
 
 UNTIL = (
-    f"until its tasks are replaced; add `{LABEL}: {READING}` to its deploy.labels to do that now"
+    f"until its tasks are replaced; add `{LABEL}: {EARLIER}` to its deploy.labels to do that now"
 )
 
 Spec = dict[str, Any]
@@ -40,7 +43,11 @@ def carry_over(
     Parameters:
         running: the result of ``History.live``.
         lasting: the services that have a running task, and none that has finished.
+
+    Raises:
+        DataError: services rely on the earlier reading, in which the files are invalid.
     """
+    stack, held = with_earlier_reading(stack, running, warn)
     services = copy.deepcopy(stack.services)
     for index, section in enumerate(stack.sections.get("services", ())):
         spec, implied = services[index], section.raw(IMPLIED_KEY) or Implied()
@@ -58,7 +65,7 @@ def carry_over(
                 if keys:
                     warn(f"service {name} runs without its {' and '.join(keys)} {UNTIL}")
                 continue
-        spec["Labels"][LABEL] = READING
+        spec["Labels"][LABEL] = EARLIER if name in held else READING
     return replace(stack, services=services)
 
 
@@ -97,9 +104,11 @@ def _undo_restart(spec: Spec, implied: Implied) -> None:
     if implied.deploy.get("restart_policy") is None:
         task.pop("RestartPolicy", None)
     else:
-        task["RestartPolicy"].pop("Condition", None)
+        task.get("RestartPolicy", {}).pop("Condition", None)
     if updates := implied.deploy.get("update_config"):
-        spec["UpdateConfig"]["FailureAction"] = updates.get("failure_action") or "pause"
+        spec.setdefault("UpdateConfig", {})["FailureAction"] = (
+            updates.get("failure_action") or "pause"
+        )
     else:
         spec.pop("UpdateConfig", None)
 

@@ -2,36 +2,50 @@
 
 from __future__ import annotations
 
+import copy
+import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 from provision.compose import Source, for_swarm, load_stack
 from provision.compose.build import Build, build_secrets, require_images, take_builds
+from provision.compose.confidential import Confidential
 from provision.compose.document import Document, read_document
 from provision.compose.dotenv import parse_dotenv
 from provision.compose.image_names import check_image_names
 from provision.compose.mistakes import Mistakes
+from provision.compose.reading import Reading
 from provision.compose.section import Section
 from provision.compose.service import IGNORED_KEYS
 from provision.compose.sources import in_first_folder
-from provision.compose.stack import Stack, check_stack_name, stack_of
+from provision.compose.stack import Readings, Stack, check_stack_name, stack_of
 from provision.compose.swarm_rules import check_service
 from provision.errors import DataError, Location, UsageError
 from provision.text_files import decode, read_bytes
 
 COMPOSE_FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+OVERRIDE_FILES = (
+    "compose.override.yml", "compose.override.yaml",
+    "docker-compose.override.yml", "docker-compose.override.yaml",
+)  # fmt: skip
 DOTENV = ".env"
 STDIN = "-"
 
 
 @dataclass(frozen=True, slots=True)
 class ProjectFiles:
-    """The Compose files, and the files with the values of their variables."""
+    """The Compose files, and the files with the values of their variables.
+
+    Parameters:
+        earlier: the files that releases up to 0.5.0 chose, if they are other ones.
+    """
 
     compose: Sequence[str]
     variables: Sequence[str] = ()
+    earlier: ProjectFiles | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,23 +57,52 @@ class Project:
 
 
 def find_files(stack: str, files: Sequence[str], env_files: Sequence[str]) -> ProjectFiles:
-    """Return the given files, or else the usual ones in the current folder.
+    """Return the given files, or else those that `docker compose` reads in this folder.
 
     Raises:
         UsageError: there is no Compose file.
+        DataError: a file with variables is invalid.
     """
     if files:
         return ProjectFiles(files, env_files)
-    main = next((Path(name) for name in COMPOSE_FILES if Path(name).is_file()), None)
-    if main is None:
+    given = env_files or [name for name in os.getenv("COMPOSE_ENV_FILES", "").split(",") if name]
+    is_disabled = os.getenv("COMPOSE_DISABLE_ENV_FILE", "").lower() in ("1", "t", "true")
+    variables = given or ([] if is_disabled else _first_of(DOTENV))
+    main = _first_of(*COMPOSE_FILES)
+    compose = _listed_files(variables) or (main and main + _first_of(*OVERRIDE_FILES))
+    if not compose:
         raise UsageError(
             f"the Compose file is missing: {Path.cwd()} contains none of "
             f"{', '.join(COMPOSE_FILES)}",
             hint=f"run `provision deploy stack -c FILE {stack}`, or change to the file's folder",
         )
-    overrides = [f"{main.stem}.override{suffix}" for suffix in (main.suffix, ".yaml", ".yml")]
-    compose = [main.name, *[name for name in overrides if Path(name).is_file()][:1]]
-    return ProjectFiles(compose, env_files or ([DOTENV] if Path(DOTENV).is_file() else []))
+    folder = Path(compose[0]).parent
+    if not (given or is_disabled or folder.samefile(".")):
+        variables = [*_first_of(str(folder / DOTENV)), *variables]
+    chosen = earlier = ProjectFiles(compose, variables)
+    for path in map(Path, main):
+        overrides = (f"{path.stem}.override{suffix}" for suffix in (path.suffix, ".yaml", ".yml"))
+        earlier = ProjectFiles(main + _first_of(*overrides), env_files or _first_of(DOTENV))
+    return chosen if earlier == chosen else replace(chosen, earlier=earlier)
+
+
+def _first_of(*names: str) -> list[str]:
+    return [name for name in names if Path(name).is_file()][:1]
+
+
+def _listed_files(env_files: Sequence[str]) -> list[str]:
+    """Return the files in COMPOSE_FILE."""
+    values = _variables(env_files, os.environ, Reading.COMPOSE, [])
+    separator = values.get("COMPOSE_PATH_SEPARATOR") or os.pathsep
+    names = [name for name in values.get("COMPOSE_FILE", "").split(separator) if name]
+    for name in names:
+        if not Path(name).is_file():
+            origin = "the environment" if "COMPOSE_FILE" in os.environ else " or ".join(env_files)
+            raise UsageError(
+                f"COMPOSE_FILE in {origin} names {name}, which is not a file",
+                hint=f"correct it, with '{separator}' between the files, or choose them with -c",
+            )
+    return names
 
 
 def read_project(
@@ -84,18 +127,53 @@ def read_project(
         UsageError: the stack's name is invalid.
     """
     check_stack_name(name)
-    warnings: list[str] = []
-    values: dict[str, str] = {}
-    for file in files.variables:
-        values |= _read_variables(Path(file), {**values, **environment}, warnings)
-    variables = _TrackedVariables({**values, **environment})
     sources = read_sources(files.compose)
+    confidential = Confidential(sources[0].folder)
+    read = partial(_read, name, environment, confidential, build=build, profiles=profiles)
+    project, is_adopted = read(files, sources, Reading.COMPOSE, warn)
+    if is_adopted:
+        return project
+    earlier: Stack | DataError
+    try:
+        sources = read_sources(files.earlier.compose) if files.earlier else sources
+        earlier = read(files.earlier or files, sources, Reading.EARLIER, lambda text: None)[0].stack
+    except DataError as error:
+        earlier = error
+    stack = project.stack
+    if earlier == stack:
+        return project
+    names = [*files.earlier.compose, *files.earlier.variables] if files.earlier else []
+    readings = Readings(replace(stack, **copy.deepcopy(stack.data())), earlier, names)
+    return replace(project, stack=replace(stack, readings=readings))
+
+
+def _read(
+    name: str,
+    environment: Mapping[str, str],
+    confidential: Confidential,
+    files: ProjectFiles,
+    sources: Sequence[Source],
+    reading: Reading,
+    warn: Callable[[str], None],
+    *,
+    build: bool,
+    profiles: Sequence[str],
+) -> tuple[Project, bool]:
+    """Return one reading of a project, and ``Document.adopts_reading``."""
+    warnings: list[str] = []
+    values = _variables(files.variables, environment, reading, warnings)
+    if reading is Reading.COMPOSE:
+        values.setdefault("COMPOSE_PROJECT_NAME", name)
+    variables = _TrackedVariables(values)
     profiles = profiles or variables.get("COMPOSE_PROFILES", "").replace(",", " ").split()
     document, mistakes = None, Mistakes()
     builds: list[Build] = []
     try:
         with mistakes.collect():
-            document = read_document(sources, variables, ("name", "version"), mistakes)
+            document = read_document(
+                sources, variables, ("name", "version"), mistakes, reading, confidential
+            )
+            is_adopted = document.adopts_reading
             document.confidential.files.update(files.variables)
             document = for_swarm.with_profiles(document, profiles, mistakes)
             services, secrets = document.parts["services"], document.parts["secrets"]
@@ -117,7 +195,7 @@ def read_project(
                 with mistakes.collect():
                     check_service(services.section(spec["Name"].removeprefix(f"{name}_")), spec)
         mistakes.raise_all()
-        return Project(stack, builds)
+        return Project(stack, builds), is_adopted
     finally:
         warnings += document.warnings if document else []
         folders = [Path(sources[0].folder), Path.cwd()]
@@ -164,16 +242,26 @@ class _TrackedVariables(Mapping[str, str]):
         return len(self._values)
 
 
-def _read_variables(path: Path, known: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
+def _variables(
+    files: Sequence[str], environment: Mapping[str, str], reading: Reading, warnings: list[str]
+) -> dict[str, str]:
+    """Return the variables of files, and those of the environment, which override them."""
+    values = dict(environment)
+    for file in files:
+        text = reading.with_line_feeds(_read_text(Path(file)))
+        values |= {**parse_dotenv(text, file, values, warnings), **environment}
+    return values
+
+
+def _read_text(path: Path) -> str:
     try:
-        text = read_bytes(path).decode()
+        return read_bytes(path).decode()
     except OSError as error:
         raise DataError(
             f"cannot read {path}: {error.strerror}", hint="pass a readable file to --env-file"
         ) from None
     except UnicodeDecodeError:
         raise DataError(f"{path} is not UTF-8", hint="save the file as UTF-8") from None
-    return parse_dotenv(text, str(path), known, warnings)
 
 
 def _ignored_dotenv(
@@ -186,7 +274,7 @@ def _ignored_dotenv(
             continue
         seen.add(path.resolve())
         try:
-            names = sorted(missing.intersection(_read_variables(path, {}, [])))
+            names = sorted(missing.intersection(_variables([str(path)], {}, Reading.COMPOSE, [])))
         except DataError:
             continue  # The file may belong to another program.
         if names:

@@ -305,7 +305,7 @@ IN_FILES = (
     ),
     Difference(
         "Compose: refused input",
-        "provision refuses a port on one address such as `127.0.0.1`, an unknown option of a "
+        "`docker_stack` refuses a port on one address such as `127.0.0.1`, an unknown option of a "
         "volume, and a port or mount point that a file has twice. Docker publishes the port on all "
         "addresses, mounts `:readonly` writable, and drops repeated entries when it merges files.",
         Files(({"ports": ["127.0.0.1:18080:80"]},)),

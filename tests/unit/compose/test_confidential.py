@@ -65,6 +65,7 @@ VALUES = (
     "canary1={{canary2",
     "node.canary == canary,",
     "10.0.0.1:54321:1",
+    "127.0.0.1:54321:54321",
     "54321-1:1",
 )
 
@@ -156,7 +157,9 @@ def test_an_invalid_env_file_is_named_and_not_shown(text, line):
     assert "app.env" in attempt(text)[0][0].render().splitlines()[0]
 
 
-@pytest.mark.parametrize("rest", [", file: x}", "$}", "", ", content: x}", ", labels: [!reset a]}"])
+@pytest.mark.parametrize(
+    "rest", [", file: x}", "$, file: x}", "", ", content: x}", ", labels: [!reset a]}"]
+)
 def test_a_secret_in_the_compose_file_is_not_shown(rest):
     errors, _ = attempt(f"services: {{a: {{image: a}}}}\nsecrets:\n  a: {{content: canary{rest}")
     assert errors[0].at.line >= 3

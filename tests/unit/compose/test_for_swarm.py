@@ -45,7 +45,7 @@ def test_env_file_keeps_its_quotes_with_a_warning_that_has_no_value():
 def test_one_run_reports_all_mistakes():
     text = """
 services:
-  a: {image: "a:${A:?}", ports: ["127.0.0.1:1:1", x], env_file: none, comand: x, usr: x}
+  a: {image: "a:${A:?}", ports: ["192.0.2.1:1:1", x], env_file: none, comand: x, usr: x}
   b: {image: B, volumes: ["rows:/data"], stop_grace_period: 5, extends: b}
   c: {build: ., mem_limit: 1k}
   d: {image: d, profiles: [other], env_file: unused}
@@ -122,3 +122,57 @@ def test_only_the_mistakes_of_other_profiles_are_ignored():
     assert read({"compose.yaml": text + "\n  b: {image: b}"}).stack.secrets == []
     with pytest.raises(DataError, match="cannot read"):
         read({"compose.yaml": text + "\n  b: {image: b, env_file: none}"})
+
+
+def translated(settings, warn=pytest.fail):
+    return read({"compose.yaml": f"services: {{a: {{image: a, {settings}}}}}"}, warn).stack.services
+
+
+@pytest.mark.parametrize(
+    "port",
+    [
+        "'127.0.0.1:81:80'",
+        "'[::1]:81:80'",
+        "'::1:81:80'",
+        "'127.0.1.1:81-82:80-81'",
+        "{host_ip: '::1', published: 81, target: 80, mode: host}",
+    ],
+)
+def test_a_port_on_loopback_stays_unpublished(port):
+    notes = []
+    assert translated(f"ports: [{port}, '9:9']", notes.append) == translated("ports: ['9:9']")
+    (note,) = notes
+    assert "at a:80" in note and "provision ssh -L 81:ADDRESS:80 NODE" in note
+
+
+@pytest.mark.parametrize(
+    ("written", "meant"),
+    [
+        ("entrypoint: []", "entrypoint: ['']"),
+        ("entrypoint: ''", "entrypoint: ['']"),
+        ("command: ['^(a|b)$', $(date)]", "command: ['^(a|b)$$', $$(date)]"),
+        ("hostname: $COMPOSE_PROJECT_NAME", "hostname: st"),
+        ("cpu_quota: 25000, cpu_period: 50000", "cpus: 0.5"),
+        ("ports: ['1:1', '1:1'], volumes: [/a, /a]", "ports: ['1:1'], volumes: [/a]"),
+        ("healthcheck: {test: x, disable: true}", "healthcheck: {test: [NONE]}"),
+        (
+            "deploy: {restart_policy: {condition: always}}",
+            "deploy: {restart_policy: {condition: any}}",
+        ),
+    ],
+)
+def test_a_spelling_of_docker_compose_has_its_meaning(written, meant):
+    assert translated(written) == translated(meant)
+
+
+def test_tuning_is_ignored_with_a_warning():
+    warnings = []
+    assert translated("memswap_limit: 1g, cpu_shares: 2", warnings.append) == translated("")
+    assert len(warnings) == 2
+
+
+@pytest.mark.parametrize(("option", "driver"), [("name", "overlay"), ("enable_icc", "bridge")])
+def test_a_bridge_becomes_an_overlay_unless_it_restricts_access(option, driver):
+    network = f"{{driver: bridge, driver_opts: {{com.docker.network.bridge.{option}: x}}}}"
+    text = f"services: {{a: {{image: a}}}}\nnetworks: {{default: {network}}}"
+    assert read({"compose.yaml": text}).stack.networks[0]["body"]["Driver"] == driver

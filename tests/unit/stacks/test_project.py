@@ -174,3 +174,18 @@ def test_without_build_the_messages_name_the_option() -> None:
     with pytest.raises(DataError, match="has no image") as error:
         read()
     assert "--build" in str(error.value.hint)
+
+
+def test_a_missing_file_in_compose_file_is_named_unless_c_is_given() -> None:
+    Path("compose.yaml").write_text(WEB)
+    Path(".env").write_text("COMPOSE_FILE=compose.yaml:none.yaml")
+    with pytest.raises(UsageError, match=r"COMPOSE_FILE in \.env names none\.yaml"):
+        read()
+    assert read(["compose.yaml"], [".env"])[0] == "web:none"
+
+
+@pytest.mark.parametrize("end", ["\r", "\r\n", "\r\r\n"])
+def test_a_carriage_return_ends_a_line(end: str) -> None:
+    Path("compose.yaml").write_text(WEB.replace("\n", end))
+    Path(".env").write_text(end.join(("# comment", "A='1'", "TAG=2", "B=3")))
+    assert read() == ("web:2", [])
