@@ -21,10 +21,10 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.images.names import plain_name, version_name
+from provision.cluster.images.oci import CHUNK, relay
 from provision.errors import TaskFailed, Unreachable, UsageError
 from provision.machines.docker.engine import EngineAddress
 
-_CHUNK = 1 << 18
 _CONNECTION = Spec(name="image push", collection="", summary="", params=CONNECTION)
 
 
@@ -50,7 +50,7 @@ class ImageSource:
         """Return the chunks of the archive. Raises TaskFailed if the Engine refuses."""
         if self.path is not None:
             with self.path.open("rb") as file:
-                yield iter(lambda: file.read(_CHUNK), b"")
+                yield iter(lambda: file.read(CHUNK), b"")
             return
         assert self.engine is not None
         names = urlencode([("names", name) for name in self.images])
@@ -58,14 +58,25 @@ class ImageSource:
             # The Engine may prepare a large archive for minutes before it sends anything.
             connection, response = self.engine.waiting().open("GET", f"/images/get?{names}")
 
-        def read() -> bytes:
+        def read(size: int) -> bytes:
             try:
-                return response.read(_CHUNK)
+                return response.read(size)
             except (OSError, HTTPException) as error:
                 raise TaskFailed(f"{self.location} stopped sending the image: {error}") from None
 
+        def checked() -> Iterator[bytes]:
+            # The containerd store does not download a layer that it has in another compression,
+            # and later exports the image without it. Other Engines may load that without an error.
+            if not (yield from relay(read, len(set(self.images.values())))):
+                raise TaskFailed(
+                    f"{self.location} cannot send {', '.join(self.images)}, because its image "
+                    "store lacks the files of some layers",
+                    hint="run `provision image push --force` with a complete copy of the image, "
+                    "or let the nodes pull it from a registry",
+                )
+
         try:
-            yield iter(read, b"")
+            yield checked()
         finally:
             connection.close()
 

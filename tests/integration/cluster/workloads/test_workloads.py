@@ -296,8 +296,7 @@ def test_a_rebuild_is_deployed_and_rolled_back(lab: CommandLine, tmp_path: Path)
         (tmp_path / "index.html").write_text(page)
         output = lab.run(*deploy, "--build-on-manager").stdout
         assert serves(lab, page)
-    needs_all_layers = "io.containerd.snapshotter" in lab.on(2, "docker info")
-    assert f": {2 if needs_all_layers else 1} of 2 layers" in output
+    assert ": 1 of 2 layers" in output
     assert "nothing to change" in lab.run(*deploy, "--build-on-manager").stdout
     assert "nothing to change" in lab.run(*deploy).stdout
     docker(lab, "service", "rollback", "--detach", "built_web")
