@@ -19,7 +19,11 @@ _KEYS = (
     "args", "cache_from", "context", "dockerfile", "labels", "network", "no_cache", "pull",
     "secrets", "target",
 )  # fmt: skip
-_BUILDKIT = re.compile(rb"(?im)^\s*(RUN[\s\\]+(--|<<)|(COPY|ADD)\s.*(--(chmod|link)|<<))")
+_BUILDKIT = re.compile(
+    r"(?im)^\s*(RUN\s+--|(COPY|ADD)\s+(--\S+\s+)*--(?!from|chown)"
+    r"|(RUN|COPY|ADD)\s(.*\s)?\d?<<-?['\"]?[a-z_]|ADD\s.*(git@|://\S+\.git[\s#]))"
+)
+_AUTOMATIC_ARGUMENT = re.compile(r"\b(?:TARGET|BUILD)(?:PLATFORM|OS|ARCH|VARIANT|STAGE)\b")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,8 +49,26 @@ class Build:
 
     @property
     def needs_buildkit(self) -> bool:
-        """Return whether Docker's classic builder would refuse the build."""
-        return bool(self.secrets or _BUILDKIT.search(self.dockerfile.read_bytes()))
+        """Return whether Docker's classic builder would refuse the build, or misread it."""
+        text = self._instructions()
+        automatic = set(_AUTOMATIC_ARGUMENT.findall(text)) - set(self.args)
+        return bool(self.secrets or self.own_ignore_file or automatic or _BUILDKIT.search(text))
+
+    @property
+    def has_stages(self) -> bool:
+        """Return whether there are several stages, of which only BuildKit skips the unused ones."""
+        return len(re.findall(r"(?im)^\s*FROM\s", self._instructions())) > 1
+
+    @property
+    def own_ignore_file(self) -> Path | None:
+        """Return the file beside the Dockerfile that replaces ``.dockerignore``, if it exists."""
+        path = Path(f"{self.dockerfile}.dockerignore")
+        return path if path.is_file() else None
+
+    def _instructions(self) -> str:
+        """Return the Dockerfile without comments, with one instruction per line."""
+        text = self.dockerfile.read_text(encoding="utf-8-sig", errors="replace")
+        return re.sub(r"\\[ \t]*\n", "", re.sub(r"(?m)^[ \t]*#.*\n?", "", text))
 
 
 def take_builds(

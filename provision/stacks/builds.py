@@ -1,4 +1,7 @@
-"""Build the images of a stack, with this machine's Docker or on a manager."""
+"""Build the images of a stack, with this machine's Docker or on a manager.
+
+BuildKit builds them. Without a client for it, the classic builder takes the builds that it can.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +24,13 @@ from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.connections.machine_lookup import ClusterMachine
+from provision.cluster.images import node_client
+from provision.cluster.images.names import add_name, version_name
 from provision.cluster.images.source import ImageSource, local_engine
 from provision.compose.build import Build
-from provision.errors import ProvisionError, TaskFailed
+from provision.errors import MachineError, ProvisionError, TaskFailed
+from provision.machines.places import cache_directory
 from provision.stacks.docker_client import client_environment
-from provision.stacks.versions import add_name, version_name
 
 _CLIENT_SETTING = re.compile(
     r"""PATH|HOME|TMPDIR|SSH_(AUTH_SOCK|ASKPASS)|SSL_CERT_(FILE|DIR)|XDG_[A-Z]+_(HOME|DIRS?)
@@ -36,7 +41,10 @@ _CLIENT_SETTING = re.compile(
 )
 """Variables that would change how the docker client itself works. None of them holds a secret."""
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
-_SHOWN_LINES = 20
+# Attestations would give each unchanged build a new ID in the containerd image store.
+_BUILDKIT = {"DOCKER_BUILDKIT": "1", "BUILDX_NO_DEFAULT_ATTESTATIONS": "1"}
+_BUILDKIT_NETWORKS = (None, "", "default", "host", "none")
+_SHOWN_LINES = 30
 _HINT = "correct the Dockerfile or its files, and deploy again; no service was changed"
 
 
@@ -64,28 +72,61 @@ def build_images(
         return {}
     node, manager = manager_of(cluster)
     local = None if on_manager else _local_builder(manager, progress)
-    engine, location = (local, "this machine") if local else (manager, node)
     sources: dict[str, ImageSource | None] = {}
     for build in builds:
-        if check and local is None:
+        source = _build_locally(local, build, progress) if local else None
+        if source is None and check:
             progress(f"{build.image} would be built on {node}")
-            sources[build.image] = None
-            continue
-        progress(f"building {build.image} on {location}")
-        # The real name may belong to a running service, and must not move before the deployment.
-        temporary_name = f"provision-build:{uuid.uuid4().hex}"
-        try:
-            if local:
-                _run_client(local, build, temporary_name, os.environ)
-            elif build.needs_buildkit:
-                _run_buildkit(ClusterMachine(cluster, node), manager, build, temporary_name)
-            else:
-                _run_on_manager(manager, node, build, temporary_name)
-            sources[build.image] = _tag_version(engine, location, build, temporary_name)
-        finally:
-            with suppress(ModuleFailed):
-                engine.delete(f"/images/{temporary_name}", {"noprune": True})
+        elif source is None:
+            progress(f"building {build.image} on {node}")
+            with _temporary_name(manager) as name:
+                _build_on_manager(cluster, node, manager, build, name, progress)
+                source = _tag_version(manager, node, build, name)
+        sources[build.image] = source
     return sources
+
+
+@contextmanager
+def _temporary_name(engine: Engine) -> Iterator[str]:
+    """Name a build. Its real name may belong to a running service, and must not move yet."""
+    name = f"provision-build:{uuid.uuid4().hex}"
+    try:
+        yield name
+    finally:
+        with suppress(ModuleFailed):
+            engine.delete(f"/images/{name}", {"noprune": True})
+
+
+def _build_locally(
+    engine: Engine, build: Build, progress: Callable[[str], None]
+) -> ImageSource | None:
+    """Build on this machine. Return None if that takes BuildKit, and the client cannot use it."""
+    is_declined = (
+        os.environ.get("DOCKER_BUILDKIT") == "0" or build.network not in _BUILDKIT_NETWORKS
+    )
+    buildkit = (build.needs_buildkit or not is_declined) and _has_buildkit(os.environ)
+    if build.needs_buildkit and not buildkit:
+        progress(f"{build.image} needs BuildKit; install buildx to build it on this machine")
+        return None
+    builder = "" if buildkit else ", with the classic builder instead of buildx"
+    progress(f"building {build.image} on this machine{builder}")
+    settings = _BUILDKIT if buildkit else {"DOCKER_BUILDKIT": "0"}
+    with _temporary_name(engine) as name:
+        try:
+            _run_client(engine, build, name, os.environ | settings)
+        except TaskFailed:
+            if buildkit or is_declined or not build.has_stages:
+                raise
+            progress("the classic builder may have failed in a stage that BuildKit skips")
+            return None
+        return _tag_version(engine, "this machine", build, name)
+
+
+def _has_buildkit(variables: Mapping[str, str]) -> bool:
+    """Return whether this machine's client has buildx, or is old enough not to need it."""
+    command = ["docker", "build", "--help"]
+    result = processes.run(command, env={**variables, **_BUILDKIT}, capture_output=True)
+    return b"--secret" in result.stdout
 
 
 def _local_builder(manager: Engine, progress: Callable[[str], None]) -> Engine | None:
@@ -120,29 +161,61 @@ def _tag_version(engine: Engine, location: str, build: Build, name: str) -> Imag
     return ImageSource({version: content}, int(image.get("Size") or 0), location, engine=engine)
 
 
-def _run_buildkit(manager: ClusterMachine, engine: Engine, build: Build, name: str) -> None:
-    """Build with the manager's BuildKit, which only Docker's own client can talk to."""
-    if shutil.which("docker") is None or engine.host.startswith("ssh://"):
-        raise TaskFailed(
-            f"cannot build {build.image} on {manager.name}: it needs BuildKit, and this machine "
-            "has no docker command that reaches the manager",
-            hint="install Docker with buildx on this machine, and deploy with --build",
-        )
-    plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
-    with _without_logins():
-        Path(os.environ["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
-        _run_client(engine, build, name, client_environment(manager, engine.host))
+def _build_on_manager(
+    cluster: Cluster,
+    node: str,
+    engine: Engine,
+    build: Build,
+    name: str,
+    progress: Callable[[str], None],
+) -> None:
+    """Build with a manager's BuildKit, through this machine's client or else the manager's own."""
+    if build.network not in _BUILDKIT_NETWORKS and not build.needs_buildkit:
+        progress(f"using the classic builder, because BuildKit cannot join {build.network}")
+        _run_classic(engine, node, build, name)
+        return
+    if shutil.which("docker") and not engine.host.startswith("ssh://"):
+        plugins = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker", "cli-plugins")
+        with _without_logins():
+            Path(os.environ["DOCKER_CONFIG"], plugins.name).symlink_to(plugins.absolute())
+            variables = client_environment(ClusterMachine(cluster, node), engine.host) | _BUILDKIT
+            for variable in ("BUILDX_BUILDER", "DOCKER_AUTH_CONFIG", "DOCKER_DEFAULT_PLATFORM"):
+                variables.pop(variable, None)
+            # With a lasting identity, buildx sends only the files that have changed.
+            variables["BUILDX_CONFIG"] = str(cache_directory() / "buildx")
+            if _has_buildkit(variables):
+                _run_client(engine, build, name, variables)
+                return
+    try:
+        node_client.ensure_buildkit(cluster, node, progress)
+    except MachineError as error:
+        reason = f"buildx cannot be installed: {error.message}"
+        if build.needs_buildkit:
+            raise TaskFailed(
+                f"cannot build {build.image}: it needs BuildKit, and {reason}",
+                host=node,
+                hint="install Docker's buildx on this machine or on that node, and deploy again",
+            ) from None
+        progress(f"warning: using the classic builder, because {reason}")
+        _run_classic(engine, node, build, name)
+        return
+    options, environment = client_arguments(build.args, _BUILDKIT, "")
+    with _build_errors(node, build):
+        node_client.run_build(cluster, node, build, _command(build, name) + options, environment)
 
 
-def _run_client(engine: Engine, build: Build, name: str, variables: Mapping[str, str]) -> None:
-    command = ["docker", "build", f"--tag={name}", f"--file={build.dockerfile}", "--force-rm"]
+def _command(build: Build, name: str) -> list[str]:
+    command = ["docker", "build", f"--tag={name}", "--force-rm"]
     settings = {"target": build.target, "network": build.network, "platform": build.platform}
     command += [f"--{option}={value}" for option, value in settings.items() if value]
     command += [f"--label={label}={value}" for label, value in build.labels.items()]
     command += [f"--cache-from={image}" for image in build.cache_from]
-    command += ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
+    return command + ["--no-cache"] * build.no_cache + ["--pull"] * build.pull
+
+
+def _run_client(engine: Engine, build: Build, name: str, variables: Mapping[str, str]) -> None:
+    command = [*_command(build, name), f"--file={build.dockerfile}"]
     options, environment = client_arguments(build.args, variables, engine.host)
-    environment |= {"DOCKER_BUILDKIT": "1"} if build.needs_buildkit else {}
     sys.stdout.flush()
     with tempfile.TemporaryDirectory() as private_folder:
         for number, (secret, content) in enumerate(build.secrets.items()):
@@ -151,10 +224,7 @@ def _run_client(engine: Engine, build: Build, name: str, variables: Mapping[str,
         code = processes.run([*command, *options, str(build.context)], env=environment).returncode
     if code:
         raise TaskFailed(
-            f"cannot build {build.image}: docker build exited with code {code}",
-            hint=f"install buildx if Docker asks for it, or {_HINT}"
-            if build.needs_buildkit
-            else _HINT,
+            f"cannot build {build.image}: docker build exited with code {code}", hint=_HINT
         )
 
 
@@ -184,7 +254,7 @@ def client_arguments(
     return options, variables
 
 
-def _run_on_manager(engine: Engine, node: str, build: Build, name: str) -> None:
+def _run_classic(engine: Engine, node: str, build: Build, name: str) -> None:
     options = {
         "path": str(build.context),
         "dockerfile": str(build.dockerfile),
@@ -198,9 +268,14 @@ def _run_on_manager(engine: Engine, node: str, build: Build, name: str) -> None:
         "pull": build.pull,
         "rm": True,
     }
+    with _build_errors(node, build), _without_logins():
+        build_on_engine(engine, name, options)
+
+
+@contextmanager
+def _build_errors(node: str, build: Build) -> Iterator[None]:
     try:
-        with _without_logins():
-            build_on_engine(engine, name, options)
+        yield
     except ModuleFailed as failure:
         lines = [
             line for line in str(failure.result.get("stdout", "")).splitlines() if line.strip()

@@ -50,7 +50,9 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
     with tempfile.TemporaryFile() as context:
         try:
             with safe_path.pinned(options["path"]) as folder:
-                _write_context(context, folder, dockerfile)
+                ignore_file = os.path.join(folder, ".dockerignore")
+                # The classic builder reads these two files from the archive.
+                write_context(context, folder, ignore_file, (dockerfile, ".dockerignore"))
         except OSError as error:
             raise ModuleFailed(f"cannot read {options['path']}: {error.strerror}") from None
         context.seek(0)
@@ -58,27 +60,37 @@ def build(engine: Engine, name: str, options: Dict[str, Any]) -> None:
         read_progress(engine.waiting().request("POST", "/build", query, context, headers))
 
 
-def _write_context(file: Any, folder: str, dockerfile: str) -> None:
-    """Write an archive of the folder without the paths that ``.dockerignore`` excludes."""
+def write_context(file: Any, folder: str, ignore_file: str, kept: Tuple[str, ...] = ()) -> None:
+    """Write an archive of a folder without its ignored paths, except ``kept``. Raises OSError."""
     patterns: List[Tuple[bool, Pattern[str]]] = []
-    ignore_file = os.path.join(folder, ".dockerignore")
     if os.path.isfile(ignore_file):
-        with safe_path.pinned(ignore_file) as pinned, open(pinned, encoding="utf-8") as lines:
+        with safe_path.pinned(ignore_file) as pinned, open(pinned, encoding="utf-8-sig") as lines:
             patterns = _read_patterns(lines.read())
 
     def is_ignored(name: str) -> bool:
-        if name in (dockerfile, ".dockerignore"):  # the Engine needs both
+        if name in kept:
             return False
         matching = [ignored for ignored, pattern in patterns if pattern.match(name)]
         return bool(matching) and matching[-1]
 
-    with tarfile.open(fileobj=file, mode="w") as archive:
-        for parent, folders, names in os.walk(folder):
+    def unreadable(error: OSError) -> None:
+        if not is_ignored(os.path.relpath(error.filename, folder)):
+            raise error
+
+    added = {""}
+
+    def add(name: str) -> None:
+        if name not in added:
+            added.add(name)
+            add(os.path.dirname(name))  # An ignored folder with an exception keeps its mode.
+            archive.add(os.path.join(folder, name), name, recursive=False)
+
+    with tarfile.open(fileobj=file, mode="w|") as archive:
+        for parent, folders, names in os.walk(folder, onerror=unreadable):
             for name in sorted(folders + names):
-                path = os.path.join(parent, name)
-                relative_path = os.path.relpath(path, folder)
+                relative_path = os.path.relpath(os.path.join(parent, name), folder)
                 if not is_ignored(relative_path):
-                    archive.add(path, relative_path, recursive=False)
+                    add(relative_path)
 
 
 def _read_patterns(text: str) -> List[Tuple[bool, Pattern[str]]]:
