@@ -63,7 +63,6 @@ class Watch:
         self._must_finish = must_finish
         self._is_unproven = is_unproven
         self._health: Dict[str, Health] = {}
-        self._resumed: Set[Tuple[str, int]] = set()
         self._since: Dict[str, float] = {}
         self._explained: Set[str] = set()
         self._engine = engine
@@ -155,7 +154,8 @@ class Watch:
         return self._health[service["ID"]].is_done and not is_undone
 
     def _has_lasted(self, key: str, seconds: float) -> bool:
-        return time.monotonic() - self._since.setdefault(key, time.monotonic()) >= seconds
+        now = time.monotonic()
+        return now - self._since.setdefault(key, now) >= seconds
 
     def _check_ended(self, waiting: List[Dict[str, Any]], seconds_left: float) -> None:
         for service in waiting:
@@ -239,8 +239,8 @@ class Watch:
                 self._health[service["ID"]],
             )
             name, was_rolled_back = spec["Name"], self._was_rolled_back(service)
-            if health.is_paused_by_success and not was_rolled_back:
-                self._resume(service, len(health.outdated))
+            if (health.is_paused_by_success or health.is_left_behind) and not was_rolled_back:
+                self._resume(service, health)
             # The pause may come just before the task is known to have finished.
             elif (is_paused(service) or was_rolled_back) and (
                 not can_end(spec) or self._has_lasted(name, _REACTION_SECONDS)
@@ -256,15 +256,14 @@ class Watch:
                     update_state=state,
                 )
 
-    def _resume(self, service: Mapping[str, Any], outdated_count: int) -> None:
+    def _resume(self, service: Mapping[str, Any], health: Health) -> None:
         """Continue an update that a successful run has paused before it reached all replicas."""
-        step = service["ID"], outdated_count
-        if (
-            outdated_count
-            and service["Spec"]["Name"] in self._changed
-            and step not in self._resumed
-        ):
-            self._resumed.add(step)
+        key = f"resume {service['ID']}"
+        if not (health.is_left_behind and service["Spec"]["Name"] in self._changed):
+            self._since.pop(key, None)
+        # Swarm ignores the request until the paused update has wound down, so it is repeated.
+        elif self._has_lasted(key, _REACTION_SECONDS):
+            del self._since[key]
             path = f"/services/{segment(service['ID'])}"
             update_object(self._engine, path, lambda row: row["Spec"], {"registryAuthFrom": "spec"})
 

@@ -61,6 +61,7 @@ class Health:
         leaving: tasks that still run, although Swarm stops them.
         exited: tasks whose exit with 0 is a success only if nobody stopped them.
         is_paused_by_success: Swarm has paused the update, because it takes any exit for a failure.
+        is_left_behind: nothing has failed, but Swarm no longer updates the outdated replicas.
     """
 
     state: State = State.UPDATING
@@ -76,6 +77,7 @@ class Health:
     leaving: List[Row] = field(default_factory=list)
     exited: List[Row] = field(default_factory=list)
     is_paused_by_success: bool = False
+    is_left_behind: bool = False
 
     @property
     def missing(self) -> int:
@@ -129,6 +131,9 @@ def assess(
         results = [_is_success(spec, exited[0], stopped) for exited in runs if exited]
         # A swarm may keep no ended tasks.
         health.is_paused_by_success = all(results) and bool(results or health.resting)
+    is_idle = health.is_paused_by_success or (health.resting and not update_state(service))
+    is_behind = any(_is_wanted(task) and not is_current(service, task) for task, *_ in histories)
+    health.is_left_behind = bool(is_idle and is_behind and not health.failed)
     health.state = _overall(health, service, lacks_data)
     return health
 
@@ -148,6 +153,8 @@ def needed_retry(service: Row, tasks: Iterable[Row]) -> Tuple[str, bool]:
     health = assess(service, tasks)
     if health.dead or health.stalled:
         return "failed", True
+    if health.is_left_behind:
+        return "paused", False
     if not is_paused(service) or health.is_healthy:
         return "", False
     current_count = len(health.running) + len(health.resting) - len(health.outdated)
@@ -244,6 +251,9 @@ def _add_waiting(health: Health, service: Row, history: Sequence[Row], stopped: 
     spec = dict(service["Spec"], TaskTemplate=task["Spec"])
     last = task if _state(task) in _ENDED or len(history) == 1 else history[1]
     is_delayed = task["DesiredState"] == "ready"
+    if is_delayed and is_periodic(spec) and _was_skipped(last):
+        same = (t for t in history[1:] if _version(t["Spec"]) == _version(task["Spec"]))
+        last = next((t for t in same if not _was_skipped(t)), last)
     # Swarm applies no delay in an update, or while a drained node stops the last task.
     has_ended = _state(last) in _ENDED and _version(last["Spec"]) == _version(task["Spec"])
     if has_ended:
@@ -264,6 +274,12 @@ def _add_waiting(health: Health, service: Row, history: Sequence[Row], stopped: 
         health.failed.append(last)
         if is_long:
             health.stalled.append(last)
+
+
+def _was_skipped(task: Row) -> bool:
+    """Return whether Swarm may have replaced a task before it ran, as a restarting leader does."""
+    container = task["Status"].get("ContainerStatus") or {}
+    return _state(task) == "shutdown" and not container.get("ExitCode")
 
 
 def _is_success(spec: Row, task: Row, stopped: Stopped) -> bool:
@@ -288,8 +304,8 @@ def _overall(health: Health, service: Row, lacks_data: bool) -> State:
     if is_job(service["Spec"]):
         is_off = "ReplicatedJob" in service["Spec"]["Mode"] and not health.count
         return State.RUNNING if health.running or is_off else State.UPDATING
-    is_behind = health.outdated and (health.resting or is_paused(service))
-    if health.missing or is_behind or update_state(service) in ("updating", "rollback_started"):
+    is_updating = update_state(service) in ("updating", "rollback_started")
+    if health.missing or health.is_left_behind or is_updating:
         return State.UPDATING
     return State.BETWEEN_RUNS if health.resting else State.RUNNING
 

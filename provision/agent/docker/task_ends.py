@@ -38,7 +38,8 @@ def attempts_of(engine: Engine, service: Row) -> List[Row]:
     tasks = [task for task in tasks_of(engine, service) if task["DesiredState"] != "remove"]
     update = service.get("UpdateStatus") or {}
     if update.get("State", "").startswith("rollback"):
-        return [task for task in tasks if task["CreatedAt"] >= update.get("StartedAt", "")]
+        tasks = [task for task in tasks if task["CreatedAt"] >= update.get("StartedAt", "")]
+        return [t for t in tasks if t["Status"].get("Err") or not is_current(service, t)]
     return [task for task in tasks if is_current(service, task)]
 
 

@@ -169,6 +169,18 @@ def test_no_change_of_a_placement_crashes_the_manager_or_replaces_a_task(deploy,
     assert shell("cat /run/docker.pid") == engine
 
 
+def test_a_periodic_service_is_healthy_until_a_run_fails(deploy):
+    def run(script):
+        settings = {"replicas": 3, "endpoint_mode": "dnsrr", "restart_policy": {"delay": "1h"}}
+        service = {"image": IMAGE.format(1), "command": ["sh", "-c", script], "deploy": settings}
+        return deploy(json.dumps({"services": {"report": service}}))
+
+    for script, is_new in [("echo 1", True), ("echo 2", True), ("echo 2", False)]:
+        result = run(script)
+        assert (result.get("failed"), result["changed"]) == (None, is_new), result
+    assert "non-zero exit (3)" in run("exit 3")["msg"]
+
+
 def test_a_failed_update_reports_its_cause(deploy):
     one_replica = FILE.replace("replicas: ${N:-2}", "replicas: 1")
     assert "failed" not in deploy(one_replica)

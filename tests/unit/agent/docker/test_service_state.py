@@ -80,6 +80,12 @@ def test_the_success_of_an_earlier_version_does_not_count(name):
     assert assess(service, tasks).state is State.UPDATING
 
 
+def test_a_task_that_was_replaced_while_it_waited_is_no_failed_run():
+    service, (run, waiting) = recorded("periodic")
+    _, (_, skipped, _, successor) = recorded("periodic, updated")
+    assert is_healthy(service, [run, skipped, successor | {"Spec": waiting["Spec"]}])
+
+
 def test_a_periodic_service_is_healthy_in_a_swarm_that_keeps_no_ended_tasks():
     service, tasks = recorded("periodic, updated")
     assert is_healthy(service, tasks[-1:])

@@ -144,13 +144,16 @@ def test_a_wait_says_what_is_missing(fake: FakeEngine, name: str, text: str) -> 
     assert text in watch(fake, *recorded(name))
 
 
-def test_an_update_that_a_successful_run_has_paused_is_continued(fake: FakeEngine) -> None:
+@pytest.mark.parametrize("state", ["paused", ""], ids=["paused", "a request was ignored"])
+def test_an_update_that_a_successful_run_has_paused_is_continued(fake, monkeypatch, state) -> None:
+    monkeypatch.setattr(convergence, "_REACTION_SECONDS", 0)
     (service, tasks), sent = recorded("periodic, partly updated"), []
+    service["UpdateStatus"]["State"] = state
     fake.answers["POST", f"/services/{service['ID']}/update"] = (
         200,
         lambda b: sent.append(b) or {},
     )
-    assert "3 between runs, updating" in watch(fake, service, tasks)
+    assert "3 between runs" in watch(fake, service, tasks)
     assert sent == [service["Spec"]]
 
 
