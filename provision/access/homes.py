@@ -29,6 +29,9 @@ RECORD = "provision.home"
 SETTING, DISPOSABLE = "provision.data", "disposable"
 """The label with which a service or a volume does without a home, and its value."""
 
+SHARED = "shared"
+"""Its value for a service that may write to data beside services that its files do not name."""
+
 Spec = Mapping[str, Any]
 
 
@@ -66,7 +69,7 @@ def setting(spec: Spec, name: str) -> str:
     return str({**(container.get("Labels") or {}), **(spec.get("Labels") or {})}.get(name, ""))
 
 
-def data_of(spec: Spec) -> dict[str, dict[str, str]]:
+def data_of(spec: Spec, *, disposable: bool = False) -> dict[str, dict[str, str]]:
     """Return the volumes and paths to which a service writes data, with the volumes' labels."""
     data = {}
     for mount in (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Mounts") or ():
@@ -76,7 +79,10 @@ def data_of(spec: Spec) -> dict[str, dict[str, str]]:
         source = re.sub(r"{{\s*\.Service\.Name\s*}}", spec["Name"], source)
         if device := driver.get("Options"):
             source = device.get("device", "") if "bind" in device.get("o", "") else ""
-        is_disposable = DISPOSABLE in (setting(spec, SETTING), labels.get(SETTING))
+        is_disposable = not disposable and DISPOSABLE in (
+            setting(spec, SETTING),
+            labels.get(SETTING),
+        )
         is_local = (driver.get("Name") or "local") == "local" and "{{" not in source
         if (
             source
@@ -192,34 +198,36 @@ class Home:
 
 
 @dataclass(frozen=True, slots=True)
-class Homes:
+class Layout:
     """What a swarm knows about homes.
 
     Parameters:
-        engine: the Engine of a manager.
         records: the homes by service. They outlast their services, as volumes do.
         specs: the services by name.
         entries: the swarm's nodes, each with its name in the cluster. A lost node may share it.
     """
 
-    engine: Engine
     records: Mapping[str, Home]
     specs: Mapping[str, Spec]
     entries: Sequence[tuple[str, Spec]]
 
     @classmethod
-    def read(cls, view: ClusterView, engine: Engine | None = None) -> Self:
-        """Ask a manager. Raises NoAnswer, or ModuleFailed with another client than the view's."""
-        engine = engine or view.engine(answering_manager(view), "read or record the homes of data")
-        specs = {row["Spec"]["Name"]: row["Spec"] for row in engine.get("/services")}
-        entries = [(node_name(view.nodes, row), row) for row in engine.get("/nodes")]
+    def of(
+        cls,
+        nodes: Sequence[Node],
+        services: Sequence[Spec],
+        members: Sequence[Spec],
+        configs: Sequence[Spec],
+    ) -> Layout:
+        """Return the homes that the rows of a manager's answers describe."""
+        specs = {row["Spec"]["Name"]: row["Spec"] for row in services}
         records: dict[str, Home] = {}
-        homes = cls(engine, records, specs, entries)
+        homes = Layout(records, specs, [(node_name(nodes, row), row) for row in members])
         for name, spec in specs.items():
             if has_home(spec):  # Somebody may have removed the config, which looks unused.
                 node = next((node for node, _ in homes.labeled(name)), "")
                 records[name] = Home(name, node, "", list(data_of(spec)))
-        for row in engine.get("/configs", {"filters": {"label": [RECORD]}}):
+        for row in configs:
             with suppress(ValueError, LookupError, TypeError):
                 fields = json.loads(row["Spec"]["Labels"][RECORD])
                 records[fields["service"]] = Home(*(fields[key] for key in Home.__slots__))
@@ -241,13 +249,8 @@ class Homes:
             if label(service) in (row["Spec"].get("Labels") or {})
         ]
 
-    def last_node(self, service: str) -> str:
-        """Return the node that has a service's newest container, or ""."""
-        tasks = (
-            self.engine.get("/tasks", {"filters": {"service": [service]}})
-            if service in self.specs
-            else []
-        )
+    def node_of_latest(self, tasks: Sequence[Spec]) -> str:
+        """Return the node that has the newest container of some tasks, or ""."""
         started = [
             t for t in tasks if (t["Status"].get("ContainerStatus") or {}).get("ContainerID")
         ]
@@ -273,6 +276,29 @@ class Homes:
                 repairs.provision("cluster home", home.service, "--move", to="move it"),
             )
         return None
+
+
+@dataclass(frozen=True, slots=True)
+class Homes(Layout):
+    """A swarm's homes, with the Engine of the manager that has reported them."""
+
+    engine: Engine
+
+    @classmethod
+    def read(cls, view: ClusterView, engine: Engine | None = None) -> Self:
+        """Ask a manager. Raises NoAnswer, or ModuleFailed with another client than the view's."""
+        engine = engine or view.engine(answering_manager(view), "read or record the homes of data")
+        services, members = engine.get("/services"), engine.get("/nodes")
+        configs = engine.get("/configs", {"filters": {"label": [RECORD]}})
+        layout = cls.of(view.nodes, services, members, configs)
+        return cls(layout.records, layout.specs, layout.entries, engine)
+
+    def last_node(self, service: str) -> str:
+        """Return the node that has a service's newest container, or ""."""
+        query = {"filters": {"service": [service]}}
+        return self.node_of_latest(
+            self.engine.get("/tasks", query) if service in self.specs else []
+        )
 
     def waiting(self, view: ClusterView) -> dict[str, Finding]:
         """Return the obstacle of each service that should run, but cannot."""

@@ -30,6 +30,7 @@ from typing import (
     List,
     Mapping,
     NamedTuple,
+    Optional,
     Sequence,
     Set,
     Tuple,
@@ -38,6 +39,9 @@ from urllib.parse import quote
 
 MARK = "provision-home-"
 """The beginning of a file's name. The rest is the token of a home that this copy belongs to."""
+
+STACK_FOLDERS = "/srv/provision-stacks"
+"""Has the data that Compose files keep in their project, such as ``./data``. Only root enters."""
 
 FOLDER_MARKS = "/var/lib/provision/homes"
 REMOVED = ".provision-removed"
@@ -166,9 +170,39 @@ def _measure(top: str, seconds: float) -> Dict[str, Any]:
 
 
 def _create(source: str, labels: Mapping[str, str]) -> Place:
+    if _is_in(source, STACK_FOLDERS):
+        os.makedirs(_locate(STACK_FOLDERS).path, mode=0o700, exist_ok=True)
     if not _locate(source).path:
         _engine("POST", "/volumes/create", {"Name": source, "Labels": labels})
     return _locate(source)
+
+
+def create_folder(source: str, is_unpacked: bool, owner: Optional[Sequence[int]]) -> None:
+    """Create a missing folder in one move: an empty one, or from the files of ``unpack``."""
+    path = _create(source, {}).path
+    staging = _beside(path, "new")
+    new = f"{staging}/.complete"
+    if not os.path.lexists(path):
+        if not is_unpacked:
+            _remove(staging)
+            os.makedirs(new)
+            # Only the image knows its user. The node's users cannot get past STACK_FOLDERS.
+            os.chmod(new, 0o755 if owner else 0o777)
+            if owner:
+                os.chown(new, *owner)
+        os.rename(new, path)
+    _remove(staging)
+
+
+def rename_volume(old: str, new: str, labels: Mapping[str, str]) -> None:
+    """Give the files of a volume to one that is missing or empty.
+
+    A mount follows its folder, so a running container goes on writing, now to the new volume.
+    """
+    origin, target = _locate(old).path, _create(new, labels).path
+    os.rename(origin, target)  # This fails if the target has files.
+    os.mkdir(origin)
+    subprocess.run(["sync", os.path.dirname(origin), os.path.dirname(target)], check=True)
 
 
 def mark(sources: Mapping[str, Mapping[str, str]], token: str) -> None:
@@ -352,7 +386,8 @@ def switch(sources: Sequence[str], stamp: str, empty: bool) -> List[str]:
     """Replace sources with their unpacked files, or empty them. Return where the old files are."""
     unmark(sources)
     kept = []
-    for path in filter(None, (_locate(source).path for source in sources)):
+    places = (_create(s, {}) if s.startswith("/") else _locate(s) for s in sources)
+    for path in filter(None, (place.path for place in places)):
         staging, old = _beside(path, "new"), _beside(path, "before-" + stamp)
         new = f"{staging}/.complete"
         if empty:
@@ -387,7 +422,19 @@ def _copy_owner(model: str, path: str) -> None:
 
 
 STEPS: Dict[str, Callable[..., Any]] = {
-    step.__name__: step for step in (examine, existing, mark, unmark, writers, pack, unpack, switch)
+    step.__name__: step
+    for step in (
+        examine,
+        existing,
+        create_folder,
+        rename_volume,
+        mark,
+        unmark,
+        writers,
+        pack,
+        unpack,
+        switch,
+    )
 }
 
 

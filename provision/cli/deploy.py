@@ -12,7 +12,7 @@ import click
 
 from provision import hostport
 from provision.cli.context import common_options, settings
-from provision.cli.deployed import exclusively, exec_, prune_builds, releases, rollback
+from provision.cli.deployed import exec_, prune_builds, releases, rollback
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
     change_services,
@@ -96,10 +96,11 @@ def command() -> None:
 @click.option("--prune", is_flag=True, help="Remove services that are no longer in the files.")
 @click.option(
     "--resolve-image",
-    type=click.Choice(["always", "changed", "never"]),
-    default="never",
+    type=click.Choice(["auto", "always", "changed", "never"]),
+    default="auto",
     show_default=True,
-    help="When to pin images to the digest in their registry.",
+    help="When to pin images to the digest in their registry. auto does so whenever a service "
+    "gets new tasks anyway.",
 )
 @click.option(
     "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
@@ -134,20 +135,22 @@ def stack(
     or --env-file. Only differences are applied, so a second run changes nothing. After a failure,
     it continues paused updates and repeats failed jobs. Conditions in depends_on set the order.
 
-    An image that was rebuilt, by --build or before `provision image push`, is deployed under a tag
-    of its own, so a rollback returns to the build that ran before.
+    Only a deployment changes the version that runs: an image from a registry is pinned to its
+    digest, and a pushed or built one runs under a tag of its own.
 
-    A service with one replica stays on the node that has its volumes and folders, unless it has
-    `provision.data: disposable` among its labels.
+    A service stays on the node that has its volumes and folders, unless it has
+    `provision.data: disposable` among its labels. A renamed service takes over after the old one
+    has stopped, and data that stays behind is named.
 
     The exit code is 2 if tasks cannot start, an update fails or is rolled back, or a published port
     does not accept connections.
     """
     from provision.report.text import diff_lines
-    from provision.stacks import builds, project, stacks, versions
+    from provision.stacks import builds, commands, project
+    from provision.stacks.request import DeployOptions
 
     build = build or build_on_manager
-    if build and resolve_image != "never":
+    if build and resolve_image not in ("auto", "never"):
         raise UsageError(
             f"--build cannot be combined with --resolve-image {resolve_image}, because the built "
             "images are in no registry",
@@ -159,7 +162,7 @@ def stack(
     definition = project.read_project(
         name, inputs, os.environ, _warn, build=build, profiles=profiles
     )
-    options = stacks.DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
+    options = DeployOptions(check, prune, detach, timeout, resolve_image, with_registry_auth)
     prefix = "dry run: " if check else ""
 
     def show(line: str) -> None:
@@ -169,14 +172,9 @@ def stack(
         built = builds.build_images(
             cluster, definition.builds, show, on_manager=build_on_manager, check=check
         )
-        prepared = versions.Versions(cluster, options, show, _warn).prepare(definition.stack, built)
-        return stacks.deploy(cluster, prepared, options, show)
+        return commands.deploy(cluster, definition.stack, options, show, built)
 
-    result = change_services(
-        ctx,
-        single_step(f"deploy stack {name}", exclusively(name, run, check=check)),
-        rehearses=check,
-    )
+    result = change_services(ctx, single_step(f"deploy stack {name}", run), rehearses=check)
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -209,7 +207,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
     come from the environment. With the PEM files TRAEFIK_CERTIFICATE and TRAEFIK_KEY, Traefik also
     serves HTTPS on port 443.
     """
-    from provision.stacks import examples, project, stacks
+    from provision.stacks import commands, examples, project
+    from provision.stacks.request import DeployOptions
 
     selected = examples.EXAMPLES[example]
 
@@ -217,8 +216,8 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
         definition = project.read_stack(
             example, examples.compose_files(selected), examples.variables(cluster)
         )
-        options = stacks.DeployOptions(detach=detach, timeout=timeout)
-        stacks.deploy(cluster, definition, options, partial(progress, ""))
+        options = DeployOptions(detach=detach, timeout=timeout)
+        commands.deploy(cluster, definition, options, partial(progress, ""))
         return cluster
 
     def plan(cluster: Cluster) -> list[Step]:
@@ -228,7 +227,7 @@ def example(ctx: click.Context, /, example: str, detach: bool, timeout: float) -
                 "load its image on the nodes",
                 partial(examples.load_image, cluster, selected, progress),
             ),
-            Step(f"deploy stack {example}", partial(exclusively(example, run), cluster)),
+            Step(f"deploy stack {example}", partial(run, cluster)),
         ]
 
     cluster = change_services(ctx, plan)
@@ -275,17 +274,15 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
 
     Their services, networks, secrets, configs and releases are removed. Volumes are kept.
     """
-    from provision.cluster.connections.engines import manager_of
-    from provision.stacks.stacks import remove
+    from provision.stacks.commands import remove_stack
 
     if not all(stacks):
         raise UsageError("a stack's name is empty", hint="check the variables in the command")
 
     def run(name: str, cluster: Cluster) -> None:
-        actions = remove(manager_of(cluster)[1], name, check=check)
-        for action in actions:
-            click.echo(f"dry run: {action}" if check else action)
-        if not actions:
+        if not remove_stack(
+            cluster, name, lambda line: click.echo("dry run: " * check + line), check=check
+        ):
             click.echo(f"stack {name} does not exist")
 
     def plan(cluster: Cluster) -> list[Step]:
@@ -293,7 +290,7 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
         return [
             Step(
                 f"remove stack {name}",
-                partial(exclusively(name, partial(run, name), check=check), cluster),
+                partial(run, name, cluster),
                 question=question,
             )
             for name in stacks

@@ -5,8 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
-from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -18,23 +17,8 @@ from provision.terminal import clean, quantity
 if TYPE_CHECKING:
     from provision.cluster.cluster import Cluster
 
-T = TypeVar("T")
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
-
-
-def exclusively(
-    stack: str, run: Callable[[Cluster], T], *, check: bool = False
-) -> Callable[[Cluster], T]:
-    """Return a function that holds the stack's lock while it runs. A dry run needs none."""
-    from provision.cluster.connections.engines import manager_of
-    from provision.stacks.stack_lock import locked
-
-    def run_locked(cluster: Cluster) -> T:
-        with locked(manager_of(cluster)[1], stack, partial(progress, "")):
-            return run(cluster)
-
-    return run if check else run_locked
 
 
 def _stack_name(ctx: click.Context, parameter: click.Parameter, name: str) -> str:
@@ -87,6 +71,9 @@ def releases(ctx: click.Context, /, name: str, as_json: bool) -> None:
     metavar="SECONDS",
     help="Time limit for the tasks to start. [default: 300]",
 )
+@click.option(
+    "--with-registry-auth", is_flag=True, help="Send your registry credentials to the nodes."
+)
 @_check_option
 @common_options
 @_stack_argument
@@ -100,6 +87,7 @@ def rollback(
     run_jobs: bool,
     timeout: float,
     check: bool,
+    with_registry_auth: bool = False,
 ) -> None:
     """Return a whole stack to a release that has worked.
 
@@ -107,14 +95,14 @@ def rollback(
     services get its images, settings, configs and secrets, and later services are removed. The data
     in volumes stays as it is.
     """
-    from provision.stacks.rollback import roll_back
-    from provision.stacks.stacks import DeployOptions
+    from provision.stacks.commands import roll_back
+    from provision.stacks.request import DeployOptions
 
     def run(cluster: Cluster) -> int:
-        options = DeployOptions(check=check, timeout=timeout)
+        options = DeployOptions(check=check, timeout=timeout, with_registry_auth=with_registry_auth)
         return roll_back(cluster, name, number, options, _printer(check), runs_jobs=run_jobs).number
 
-    plan = single_step(f"roll back stack {name}", exclusively(name, run, check=check))
+    plan = single_step(f"roll back stack {name}", run)
     running = change_services(ctx, plan, rehearses=check)
     if not check:
         click.echo(f"stack {name} on cluster {settings(ctx).cluster}: running release {running}")
@@ -135,13 +123,13 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
     Only the tags that deployments have given to builds are removed, with the stack's ended
     containers that still use them.
     """
+    from provision.stacks.commands import prune
     from provision.stacks.releases import KEPT
-    from provision.stacks.rollback import prune
 
     def run(cluster: Cluster) -> int:
         return prune(cluster, name, keep or KEPT, _printer(check), check=check)
 
-    plan = single_step(f"prune stack {name}", exclusively(name, run, check=check))
+    plan = single_step(f"prune stack {name}", run)
     count = change_services(ctx, plan, destroys=not check, rehearses=check)
     _printer(check)(f"removed {quantity(count, 'image')}")
 

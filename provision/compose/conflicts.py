@@ -62,7 +62,8 @@ def check_stack(stack: Stack, swarm: SwarmObjects) -> None:
 
 
 def _with_sections(stack: Stack, kind: str) -> Iterator[tuple[dict[str, Any], Section]]:
-    return zip(stack.data()[kind], stack.sections[kind], strict=True)
+    """Pair objects with their declarations. Mounted files come last, and have none."""
+    return zip(stack.data()[kind], stack.sections[kind], strict=False)
 
 
 def _check_service_names(stack: Stack, services: Rows) -> None:

@@ -34,6 +34,7 @@ class Stack:
             ``started``, ``healthy`` or ``completed``.
         confidential: the values and files that others must not see.
         readings: both readings of the files, if earlier releases read them differently.
+        inactive: the services that the files have only for other profiles.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Stack:
     dependencies: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     confidential: Confidential = field(default_factory=Confidential, repr=False, compare=False)
     readings: Readings | None = field(default=None, repr=False, compare=False)
+    inactive: Sequence[str] = field(default=(), repr=False, compare=False)
 
     def data(self) -> dict[str, Any]:
         """Return the stack as JSON-compatible data."""

@@ -1,6 +1,6 @@
-"""Run workloads on the swarm.
+"""Deploy, roll back and remove stacks. ``commands`` has the entry points.
 
-``stacks`` deploys Compose files, and ``examples`` provides two such files with their images.
-``project`` finds a user's files, ``builds`` builds their images, and ``versions`` tags each build.
-``docker_client`` runs Docker's own client for everything else.
+``project``, ``mounted_files`` and ``builds`` turn a user's files into a request, and ``observe``
+reads a ``snapshot`` of the cluster. The pure functions in ``planning`` compare the two, and the
+``executor`` prints or runs the resulting ``steps``.
 """

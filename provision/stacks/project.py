@@ -175,6 +175,7 @@ def _read(
             )
             is_adopted = document.adopts_reading
             document.confidential.files.update(files.variables)
+            declared = list(document.parts["services"].names())
             document = for_swarm.with_profiles(document, profiles, mistakes)
             services, secrets = document.parts["services"], document.parts["secrets"]
             document = _without_build_secrets(document)
@@ -190,7 +191,9 @@ def _read(
                 if build and not builds:
                     warnings.append("--build has no effect, because no service has a build section")
             _skip_unbuilt(services, mistakes, build=build)
-            stack = replace(stack_of(name, document, mistakes), dependencies=dependencies)
+            inactive = [f"{name}_{key}" for key in declared if key not in services.names()]
+            stack = stack_of(name, document, mistakes)
+            stack = replace(stack, dependencies=dependencies, inactive=inactive)
             for spec in stack.services:
                 with mistakes.collect():
                     check_service(services.section(spec["Name"].removeprefix(f"{name}_")), spec)

@@ -10,28 +10,26 @@ import copy
 import json
 import secrets
 import zlib
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, fields, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from provision.access import homes
-from provision.agent.docker.registries import full_name
+from provision.agent.docker.networks import swarm_networks
+from provision.agent.docker.service_state import can_end, is_finished
 from provision.agent.docker.stack_parts import KEEPS_LABEL, remove, stack_objects
 from provision.agent.docker.stack_specs import STACK_LABEL, differences, references
 from provision.agent.docker.swarm import update_object
-from provision.agent.docker.task_ends import Ends, can_end
+from provision.agent.docker.task_ends import tasks_of
 from provision.agent.engine_api import Engine, segment
-from provision.cluster.swarm.pins import unpinned
 from provision.errors import UsageError
+from provision.stacks.specs import Row, Spec, container, image_of, stack_of, unplaced, with_names
 
 FORMAT = 1
 KEPT = 5
 """The number of releases that a stack keeps."""
 
 _LABEL, _TURN, _STATE = "provision.release", "provision.release.turn", "provision.release.state"
-
-Spec = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,46 +60,44 @@ class Release:
         return [n for n, spec in self.services.items() if differences(live.get(n, {}), spec)]
 
 
-class History:
-    """The releases of a stack, or of all stacks for "". All methods raise ModuleFailed.
+class Releases:
+    """The releases of a stack among a swarm's configs, or those of all stacks for "".
 
     Attributes:
-        releases: by the IDs of their records, in the order in which they last ran.
+        by_id: by the IDs of their records, in the order in which they last ran.
         is_settled: whether the last deployment or rollback has ended with the last of them.
     """
 
-    def __init__(self, engine: Engine, stack: str) -> None:
-        self._engine, self._stack = engine, stack
-        labels = [_LABEL, *([f"{STACK_LABEL}={stack}"] if stack else [])]
-        rows = engine.get("/configs", {"filters": {"label": labels}})
+    def __init__(self, configs: Iterable[Row], stack: str) -> None:
+        rows = [row for row in configs if _LABEL in (row["Spec"].get("Labels") or {})]
+        rows = [row for row in rows if stack in ("", stack_of(row["Spec"]))]
         rows.sort(key=lambda row: (int(row["Spec"]["Labels"].get(_TURN, 0)), row["CreatedAt"]))
         self._labels = {row["ID"]: row["Spec"]["Labels"] for row in rows}
-        self.releases = {row["ID"]: _load(row["Spec"]) for row in rows}
+        self.by_id = {row["ID"]: _load(row["Spec"]) for row in rows}
         self.is_settled = bool(rows) and rows[-1]["Spec"]["Labels"].get(_STATE) == "running"
 
     @property
     def current(self) -> Release | None:
         """Return the release that ran last, or to which a rollback is returning."""
-        return next(reversed(self.releases.values()), None)
+        return next(reversed(self.by_id.values()), None)
+
+    @property
+    def by_number(self) -> dict[int, Release]:
+        return {release.number: release for release in self.by_id.values()}
+
+
+class History(Releases):
+    """The releases that a manager has. All methods raise ModuleFailed."""
+
+    def __init__(self, engine: Engine, stack: str) -> None:
+        super().__init__(engine.get("/configs", {"filters": {"label": [_LABEL]}}), stack)
+        self._engine, self._stack, self.releases = engine, stack, self.by_id
 
     def live(self) -> dict[str, Spec]:
         """Return the stack's services in the form of a release."""
-        networks = {row["Id"]: row["Name"] for row in self._engine.get("/networks")}
+        networks = {row["Id"]: row["Name"] for row in swarm_networks(self._engine)}
         rows = stack_objects(self._engine, "services", self._stack)
-        specs = [unpinned(row["Spec"]) for row in rows]
-        for spec in specs:
-            task = spec["TaskTemplate"]
-            task.pop("ForceUpdate", None)
-            spec.setdefault("EndpointSpec", {})
-            if texts := homes.constraints(spec):
-                task["Placement"]["Constraints"] = [t for t in texts if not homes.is_constraint(t)]
-            for network in task.get("Networks") or ():
-                identity = network["Target"]  # The list lacks the swarm's ID of the network host.
-                network["Target"] = (
-                    networks.get(identity)
-                    or self._engine.get(f"/networks/{segment(identity)}")["Name"]
-                )
-        return {spec["Name"]: spec for spec in specs}
+        return {row["Spec"]["Name"]: unplaced(with_names(row["Spec"], networks)) for row in rows}
 
     def select(self, release: Release | None, *, is_running: bool) -> None:
         """Make a release the current one, in a single write."""
@@ -126,6 +122,7 @@ class History:
             current
             and current.services.keys() == services.keys()
             and not current.differing(services)
+            and current.images == sorted(set(map(image_of, services.values())))
         ):
             self.select(current, is_running=True)
             return
@@ -146,28 +143,23 @@ class History:
             remove(self._engine, "configs", identity)
             del self.releases[identity]
 
-    def pin(self, image: str, version: str) -> None:
-        """Let releases use a build's own tag, because its plain name now means another build."""
+    def amend(self, images: Mapping[str, tuple[str, str]], jobs: Collection[str]) -> None:
+        """Replace plain names of images by service, and add jobs to the current release."""
+        current = self.current
         for identity, release in list(self.releases.items()):
-            if image in map(full_name, release.images):
-                services = copy.deepcopy(release.services)
-                for spec in services.values():
-                    if full_name(image_of(spec)) == image:
-                        spec["TaskTemplate"]["ContainerSpec"]["Image"] = version
-                self._rewrite(identity, replace(release, services=services))
-
-    def note_finished(self) -> None:
-        """Add to the current release's jobs those that have finished only after its deployment."""
-        for identity, release in list(self.releases.items())[-1:]:
-            late = (release.services.keys() & self._finished()) - set(release.jobs)
-            if late := late and late - set(release.differing(self.live())):
-                self._rewrite(identity, replace(release, jobs=sorted({*release.jobs, *late})))
+            services = copy.deepcopy(release.services)
+            for name, (plain, exact) in images.items():
+                if name in services and image_of(services[name]) == plain:
+                    container(services[name])["Image"] = exact
+            finished = sorted({*release.jobs, *(jobs if release is current else ())})
+            if (amended := replace(release, services=services, jobs=finished)) != release:
+                self._rewrite(identity, amended)
 
     def _finished(self) -> list[str]:
-        rows = stack_objects(self._engine, "services", self._stack)
-        return [
-            r["Spec"]["Name"] for r in rows if can_end(r["Spec"]) and Ends(self._engine, r).is_done
+        rows = [
+            r for r in stack_objects(self._engine, "services", self._stack) if can_end(r["Spec"])
         ]
+        return [r["Spec"]["Name"] for r in rows if is_finished(r, tasks_of(self._engine, r))]
 
     def _rewrite(self, identity: str, release: Release) -> None:
         self._store(release, self._labels[identity])
@@ -195,10 +187,6 @@ class History:
             "/configs/create", {"Name": name, "Labels": labels, "Data": data}
         )
         self.releases[created["ID"]], self._labels[created["ID"]] = release, labels
-
-
-def image_of(spec: Mapping[str, Any]) -> str:
-    return str((spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", ""))
 
 
 def _load(record: Mapping[str, Any]) -> Release:

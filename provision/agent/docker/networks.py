@@ -55,6 +55,12 @@ def in_swarm(engine: Engine, name: str) -> Optional[Dict[str, Any]]:
     return network
 
 
+def swarm_networks(engine: Engine) -> List[Dict[str, Any]]:
+    """Return the networks that a manager knows, including the swarm's predefined ones."""
+    listed = [network for network in engine.get("/networks") if not is_removed(network)]
+    return listed + list(filter(None, (in_swarm(engine, name) for name in ("host", "bridge"))))
+
+
 def is_removed(network: Mapping[str, Any]) -> bool:
     """Return whether a manager lists a network that its swarm has removed.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import time
-from typing import Any, Dict, List, Mapping, Optional, Tuple
+from typing import Any, Callable, Dict, List, Mapping
 
 from provision.agent import kernel
 from provision.agent.docker.connection import timeout_of
@@ -12,40 +12,22 @@ from provision.agent.docker.convergence import Watch, unfinished_work
 from provision.agent.docker.networks import is_removed
 from provision.agent.docker.registries import login_header
 from provision.agent.docker.service import with_digest
-from provision.agent.docker.stack_parts import Parts, remove, stack_objects
+from provision.agent.docker.service_state import assess, is_job
+from provision.agent.docker.stack_parts import Parts, remove, remove_when_free, stack_objects
 from provision.agent.docker.stack_specs import (
     IMAGE_LABEL,
     Changes,
     differences,
     keep_earlier_sources,
-    other_mode,
+    mode_conflict,
     spec_for_update,
 )
 from provision.agent.docker.swarm import require_manager, update_object
+from provision.agent.docker.task_ends import tasks_of
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed, ModuleTask
 
 _REMOVAL_ORDER = ("services", "secrets", "configs", "networks")
-
-
-def stages(
-    names: List[str], dependencies: Mapping[str, Mapping[str, str]]
-) -> List[Tuple[List[str], List[str]]]:
-    """Return the steps of a deployment: the services to wait for, and those to deploy then."""
-    needs = {
-        name: [(n, c != "started") for n, c in dependencies.get(name, {}).items() if n in names]
-        for name in names
-    }
-    levels = dict.fromkeys(names, 0)
-    for name in names * len(names):
-        levels[name] = max((levels[other] + waits for other, waits in needs[name]), default=0)
-    groups = [
-        [name for name in names if levels[name] == level] for level in sorted(set(levels.values()))
-    ]
-    return [
-        (sorted({other for name in group for other, waits in needs[name] if waits}), group)
-        for group in groups
-    ]
 
 
 class StackChange:
@@ -54,19 +36,9 @@ class StackChange:
     Parameters:
         task: a task with docker_stack's arguments for the agent.
         engine: the Engine of a manager.
-        dependencies: see ``Stack.dependencies`` in provision.compose.
-        is_unproven: see ``Watch``.
     """
 
-    def __init__(
-        self,
-        task: ModuleTask,
-        engine: Engine,
-        dependencies: Optional[Mapping[str, Mapping[str, str]]] = None,
-        is_unproven: bool = False,
-    ) -> None:
-        self._dependencies = dependencies or {}
-        self._is_unproven = is_unproven
+    def __init__(self, task: ModuleTask, engine: Engine) -> None:
         self._task = task
         self._args = task.args
         self._engine = engine
@@ -96,11 +68,8 @@ class StackChange:
         specs = [self._prepare(spec, existing.get(spec["Name"])) for spec in self._args["services"]]
         parts.make()
         requested = {spec["Name"]: parts.resolve(spec) for spec in specs}
-        for awaited, names in stages(list(requested), self._dependencies):
-            if awaited and not self._task.check:
-                self._wait({name: requested[name] for name in awaited})
-            for name in names:
-                self._deploy_service(requested[name], existing.get(name))
+        for name, spec in requested.items():
+            self._deploy_service(spec, existing.get(name))
         if self._args["prune"]:
             for name in sorted(set(existing) - set(requested)):
                 if not self._task.check:
@@ -129,12 +98,8 @@ class StackChange:
     def _prepare(self, spec: Dict[str, Any], existing: Any) -> Dict[str, Any]:
         """Return the Spec to deploy. Raises ModuleFailed if the service cannot change to it."""
         name, current = spec["Name"], existing["Spec"] if existing else {}
-        if existing and other_mode(current, spec):
-            raise ModuleFailed(
-                f"cannot change the mode of service {name} from {', '.join(current['Mode'])} to "
-                f"{', '.join(spec['Mode'])}, because a swarm does not allow that; restore "
-                "deploy.mode, give the service another name, or remove the service first"
-            )
+        if existing and mode_conflict(current, spec):
+            raise ModuleFailed(mode_conflict(current, spec))
         spec = copy.deepcopy(spec)
         for warning in keep_earlier_sources(current, spec):
             self._hints.append(f"service {name} {warning}")
@@ -154,7 +119,16 @@ class StackChange:
         changed = differences(current_spec, requested)
         action = "Updated" if changed else "Retried"
         problem, replaces_tasks = unfinished_work(self._engine, existing)
+        path = f"/services/{segment(existing['ID'])}"
         if not changed and not problem:
+            login = {} if self._task.check else self._login_header(requested)
+            # A new login would make finished tasks run again.
+            if (
+                login
+                and not is_job(current_spec)
+                and not assess(existing, tasks_of(self._engine, existing)).finished
+            ):
+                update_object(self._engine, path, lambda row: row["Spec"], None, login)
             return
         changed = changed or {"state": (problem, "started")}
 
@@ -166,7 +140,6 @@ class StackChange:
             return spec
 
         self._add_kernel_hints(name, requested)
-        path = f"/services/{segment(existing['ID'])}"
         if not self._task.check:
             query = {"registryAuthFrom": "spec"}
             update_object(
@@ -205,36 +178,15 @@ class StackChange:
     def _wait(self, names: Mapping[str, Mapping[str, Any]]) -> None:
         services = stack_objects(self._engine, "services", self._stack)
         ids = [service["ID"] for service in services if service["Spec"]["Name"] in names]
-        needs = [item for own in self._dependencies.values() for item in own.items()]
-        watch = Watch(
-            self._engine,
-            f"stack {self._stack}",
-            {"id": ids},
-            [name for name in self._changes if name in names],
-            must_finish=[name for name, condition in needs if condition == "completed"],
-            is_unproven=self._is_unproven,
-        )
+        changed = [name for name in self._changes if name in names]
+        watch = Watch(self._engine, f"stack {self._stack}", {"id": ids}, changed)
         try:
             if ids:
                 watch.wait(self._args["wait_timeout"], self._task.emit)
-            self._require_kept(names)
+            require_kept(self._engine, self._stack, names, differences)
         except ModuleFailed as failure:
             failure.result.update(self._result())
             raise
-
-    def _require_kept(self, requested: Mapping[str, Mapping[str, Any]]) -> None:
-        """Fail if what has converged is not what was deployed."""
-        services = stack_objects(self._engine, "services", self._stack)
-        current = {service["Spec"]["Name"]: service["Spec"] for service in services}
-        for name, spec in requested.items():
-            paths = differences(current.get(name, {}), spec)
-            if any(
-                path.endswith((".Image", ".Env", ".Args", ".Configs", ".Secrets")) for path in paths
-            ):
-                raise ModuleFailed(
-                    f"service {name} was changed or rolled back during this deployment",
-                    service=name,
-                )
 
     def _remove_all(self, first: bool) -> List[str]:
         remaining = []
@@ -245,24 +197,13 @@ class StackChange:
                 if kind == "networks" and is_removed(owned_object):
                     continue
                 if not self._task.check:
-                    self._remove(kind, owned_object.get("ID") or owned_object["Id"])
+                    identity = owned_object.get("ID") or owned_object["Id"]
+                    remove_when_free(self._engine, kind, identity, timeout_of(self._task))
                 if first:
                     self._record_change(
                         f"Removed {kind[:-1]} {name}", name, {"exists": (True, False)}
                     )
         return remaining
-
-    def _remove(self, kind: str, identity: str) -> None:
-        """Remove an object. It may stay in use until the tasks of a removed service end."""
-        deadline = time.monotonic() + timeout_of(self._task)
-        while True:
-            try:
-                remove(self._engine, kind, identity)
-                return
-            except EngineError as error:
-                if "in use" not in error.reason or time.monotonic() >= deadline:
-                    raise
-            time.sleep(0.3)
 
     def _add_kernel_hints(self, name: str, spec: Mapping[str, Any]) -> None:
         self._hints += [f"service {name}: {hint}" for hint in kernel.service_hints(spec)]
@@ -276,21 +217,40 @@ class StackChange:
         self._task.emit(action + "\n")
 
     def _result(self) -> Dict[str, Any]:
-        sides = [
-            {
-                name: {path: pair[side] for path, pair in changes.items()}
-                for name, changes in self._changes.items()
+        return stack_result(self._actions, self._hints, self._changes, self._task.diff)
+
+
+def require_kept(
+    engine: Engine, stack: str, requested: Mapping[str, Any], compare: Callable[[Any, Any], Changes]
+) -> None:
+    """Raise ModuleFailed if what has converged is not what was deployed."""
+    current = {row["Spec"]["Name"]: row["Spec"] for row in stack_objects(engine, "services", stack)}
+    for name, spec in requested.items():
+        if name not in current or any(
+            path.endswith((".Image", ".Env", ".Args", ".Configs", ".Secrets"))
+            for path in compare(current[name], spec)
+        ):
+            raise ModuleFailed(
+                f"service {name} was changed or rolled back during this deployment", service=name
+            )
+
+
+def stack_result(
+    actions: List[str], warnings: List[str], changes: Mapping[str, Changes], diff: bool
+) -> Dict[str, Any]:
+    """Return the result of docker_stack."""
+    result: Dict[str, Any] = {"changed": bool(actions), "actions": actions}
+    if warnings:
+        result["warnings"] = warnings
+    if changes:
+        result["stack_spec_diff"] = {
+            name: {path: list(pair) for path, pair in own.items()} for name, own in changes.items()
+        }
+    if diff:
+        result["diff"] = {
+            side: {
+                name: {p: pair[index] for p, pair in own.items()} for name, own in changes.items()
             }
-            for side in (0, 1)
-        ]
-        result: Dict[str, Any] = {"changed": bool(self._actions), "actions": self._actions}
-        if self._hints:
-            result["warnings"] = self._hints
-        if self._changes:
-            result["stack_spec_diff"] = {
-                name: {path: list(pair) for path, pair in changes.items()}
-                for name, changes in self._changes.items()
-            }
-        if self._task.diff:
-            result["diff"] = {"before": sides[0], "after": sides[1]}
-        return result
+            for index, side in enumerate(("before", "after"))
+        }
+    return result

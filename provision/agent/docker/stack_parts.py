@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import Any, Callable, Dict, List, Mapping, Optional
+from typing import Any, Callable, Collection, Dict, List, Mapping, Optional, Sequence, Tuple
 
 from provision.agent.docker.networks import in_swarm, is_removed
 from provision.agent.docker.stack_specs import STACK_LABEL, references
@@ -18,7 +18,7 @@ KEEPS_LABEL = "provision.release.keeps"
 PLACEHOLDER_ID = "(made in this run)"
 """The ID of new objects in check mode."""
 
-_CREATE_COMMANDS = {
+CREATE_COMMANDS = {
     "networks": "docker network create --driver overlay --attachable {}",
     "secrets": "docker secret create {} FILE",
     "configs": "docker config create {} FILE",
@@ -82,9 +82,11 @@ class Parts:
             existing = self._find(kind, name, bool(entry.get("predefined")))
             if existing is not None:
                 self._ids[kind][name] = existing.get("ID") or existing["Id"]
-                self._check_existing(kind, entry, existing)
+                reason = conflict(self._stack, kind, entry, existing)
+                if reason:
+                    raise ModuleFailed(reason)
             elif body is None:
-                create_commands.append(_CREATE_COMMANDS[kind].format(name))
+                create_commands.append(CREATE_COMMANDS[kind].format(name))
             else:
                 self._ids[kind][name] = PLACEHOLDER_ID
                 self._missing.append((kind, name, body))
@@ -127,24 +129,13 @@ class Parts:
                 ]
         return dict(spec, TaskTemplate=dict(task, ContainerSpec=container_spec))
 
-    def remove_old(self) -> None:
-        """Remove versions of secrets and configs that no service uses or can roll back to."""
-        services = self._engine.get("/services")
-        for kind in ("secrets", "configs"):
-            used = set(self._ids[kind].values())
-            for record in stack_objects(self._engine, "configs", self._stack):
-                used.update((record["Spec"].get("Labels") or {}).get(KEEPS_LABEL, "").split())
-            for service in services:
-                for spec in (service["Spec"], service.get("PreviousSpec") or {}):
-                    used.update(references(spec, kind))
-            for stored in stack_objects(self._engine, kind, self._stack):
-                # An object with a name of the user's choice may be meant for other stacks.
-                version = (stored["Spec"].get("Labels") or {}).get(VERSION_LABEL)
-                versioned = version and stored["Spec"]["Name"].endswith(f"-{version}")
-                if versioned and stored["ID"] not in used:
-                    if not self._check:
-                        remove(self._engine, kind, stored["ID"])
-                    self._report(f"Removed {kind[:-1]} {stored['Spec']['Name']}")
+    def remove_old(self, declared: Optional[Mapping[str, Collection[str]]] = None) -> None:
+        """Remove the result of ``unused_versions``. By default, what was looked up is declared."""
+        own = {k: stack_objects(self._engine, k, self._stack) for k in ("secrets", "configs")}
+        for kind, row in unused_versions(self._engine.get("/services"), own, declared or self._ids):
+            if not self._check:
+                remove(self._engine, kind, row["ID"])
+            self._report(f"Removed {kind[:-1]} {row['Spec']['Name']}")
 
     def _find(self, kind: str, name: str, predefined: bool) -> Optional[Dict[str, Any]]:
         if predefined:
@@ -161,34 +152,76 @@ class Parts:
         stored = find_named(self._engine, kind, name)
         return stored if stored and stored["Spec"]["Name"] == name else None
 
-    def _check_existing(
-        self, kind: str, entry: Mapping[str, Any], existing: Dict[str, Any]
-    ) -> None:
-        name, body = entry["name"], entry.get("body")
-        if kind == "networks":
-            if existing.get("Scope") != "swarm":
-                raise ModuleFailed(
-                    f"network {name} is local to this node; services need a network of the swarm "
-                    "(driver overlay)"
-                )
-            differing = _network_differences(existing, body) if body else []
-            if differing:
-                raise ModuleFailed(
-                    f"network {name} exists, and its {', '.join(differing)} cannot be changed: "
-                    f"remove stack {self._stack} first, or give the network another "
-                    "name"
-                )
-            return
-        if not body:
-            return
-        # The Engine shows the content of a config, but never that of a secret.
-        version = (existing["Spec"].get("Labels") or {}).get(VERSION_LABEL)
-        other_data = existing["Spec"].get("Data") not in (None, body.get("Data"))
-        if other_data or (version and version != body["Labels"].get(VERSION_LABEL, version)):
-            raise ModuleFailed(
-                f"{kind[:-1]} {name} exists with other content, which cannot be changed: remove "
-                "its name from the compose file, so that it gets a new name with each content"
+
+def conflict(stack: str, kind: str, entry: Mapping[str, Any], existing: Mapping[str, Any]) -> str:
+    """Return why an existing object cannot serve as the one that a stack declares, or ""."""
+    name, body = entry["name"], entry.get("body")
+    if kind == "networks":
+        if existing.get("Scope") != "swarm":
+            return (
+                f"network {name} is local to this node; services need a network of the swarm "
+                "(driver overlay)"
             )
+        differing = _network_differences(existing, body) if body else []
+        if differing:
+            return (
+                f"network {name} exists, and its {', '.join(differing)} cannot be changed: "
+                f"remove stack {stack} first, or give the network another "
+                "name"
+            )
+        return ""
+    if not body:
+        return ""
+    # The Engine shows the content of a config, but never that of a secret.
+    version = (existing["Spec"].get("Labels") or {}).get(VERSION_LABEL)
+    other_data = existing["Spec"].get("Data") not in (None, body.get("Data"))
+    if other_data or (version and version != body["Labels"].get(VERSION_LABEL, version)):
+        return (
+            f"{kind[:-1]} {name} exists with other content, which cannot be changed: remove "
+            "its name from the compose file, so that it gets a new name with each content"
+        )
+    return ""
+
+
+def unused_versions(
+    services: Sequence[Mapping[str, Any]],
+    own: Mapping[str, Sequence[Mapping[str, Any]]],
+    declared: Mapping[str, Collection[str]],
+) -> List[Tuple[str, Mapping[str, Any]]]:
+    """Return the secrets and configs that no service uses or can roll back to, with their kinds.
+
+    Parameters:
+        own, declared: a stack's objects, and the names in its files, by kind.
+    """
+    specs = [spec for row in services for spec in (row["Spec"], row.get("PreviousSpec") or {})]
+    used = {identity for spec in specs for kind in own for identity in references(spec, kind)}
+    for record in own["configs"]:
+        used.update((record["Spec"].get("Labels") or {}).get(KEEPS_LABEL, "").split())
+    unused = []
+    for kind, rows in own.items():
+        for row in rows:
+            name, version = (
+                row["Spec"]["Name"],
+                (row["Spec"].get("Labels") or {}).get(VERSION_LABEL),
+            )
+            # An object with a name of the user's choice may be meant for other stacks.
+            is_version = version and name.endswith(f"-{version}")
+            if is_version and row["ID"] not in used and name not in declared[kind]:
+                unused.append((kind, row))
+    return unused
+
+
+def remove_when_free(engine: Engine, kind: str, identity: str, seconds: float) -> None:
+    """Remove an object. It may stay in use until the tasks of a removed service end."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            remove(engine, kind, identity)
+            return
+        except EngineError as error:
+            if "in use" not in error.reason or time.monotonic() >= deadline:
+                raise
+        time.sleep(0.3)
 
 
 def remove(engine: Engine, kind: str, identity: str) -> None:

@@ -100,6 +100,17 @@ def other_mode(current: Mapping[str, Any], requested: Mapping[str, Any]) -> bool
     return set(current.get("Mode") or {}) != set(requested.get("Mode") or {})
 
 
+def mode_conflict(current: Mapping[str, Any], requested: Mapping[str, Any]) -> str:
+    """Return why a service cannot get the requested mode, or ""."""
+    if not other_mode(current, requested):
+        return ""
+    return (
+        f"cannot change the mode of service {current['Name']} from {', '.join(current['Mode'])} to "
+        f"{', '.join(requested['Mode'])}, because a swarm does not allow that; restore "
+        "deploy.mode, give the service another name, or remove the service first"
+    )
+
+
 def references(spec: Mapping[str, Any], kind: str) -> List[str]:
     """Return the IDs of the secrets or configs that a Spec uses.
 

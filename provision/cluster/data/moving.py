@@ -130,7 +130,7 @@ class Household:
         names = (
             [self.operation.cluster.node(named).name]
             if named
-            else candidates(self.homes, specs, planned)
+            else candidates(self.homes, self.homes.engine.get("/tasks"), specs, planned)
         )
         reasons = {n: self._obstacle(n) for n in names if named or not (leaving and n == self.node)}
         if free := [name for name in reasons if not reasons[name]]:

@@ -86,7 +86,7 @@ class Visit:
 
     def refuse_loss(self) -> None:
         """Do what ``destroys`` does, for a command that learns from its plan that it applies."""
-        _guard(self.store)
+        guard_project(self.store)
 
 
 def change(
@@ -129,7 +129,7 @@ def change(
         for name in [names] if isinstance(names, str) else names:
             store = ClusterStore(workspace, name)
             if destroys:
-                _guard(store)
+                guard_project(store)
             store = _lock(store, scope, cleanup)
             sessions = cleanup.enter_context(SessionPool())
             visit = Visit(store, sessions, progress, subscribers, check, cleanup)
@@ -145,7 +145,8 @@ def change(
         return carry_out(steps, Consent(True, True) if rehearses else consent or client.consent)
 
 
-def _guard(store: ClusterStore) -> None:
+def guard_project(store: ClusterStore) -> None:
+    """Raise UsageError if the caller may not remove anything, because this is another project."""
     if selection := caller.current().selection:
         other_project.guard(selection, store)
 

@@ -16,6 +16,7 @@ from provision.access.homes import (
     RECORD,
     Home,
     Homes,
+    Layout,
     Spec,
     constraint,
     constraints,
@@ -67,20 +68,22 @@ def at_home(spec: Spec) -> dict[str, Any]:
     return result
 
 
-def allowed(homes: Homes, spec: Spec) -> list[str]:
+def allowed(homes: Layout, spec: Spec) -> list[str]:
     """Return the nodes that meet the constraints which the user has given to a service."""
     texts = set(constraints(pins.unpinned(spec))) - {constraint(spec["Name"])}
     return sorted({n for n, row in homes.entries if all(meets(row, text) for text in texts)})
 
 
-def candidates(homes: Homes, specs: Collection[Spec], planned: Collection[str] = ()) -> list[str]:
+def candidates(
+    homes: Layout, tasks: Collection[Spec], specs: Collection[Spec], planned: Collection[str] = ()
+) -> list[str]:
     """Return the nodes that can run all these services now, the best one first.
 
     Parameters:
         planned: the nodes of homes that are not recorded yet.
     """
     load = Counter([*planned, *(home.node for home in homes.in_use())])
-    tasks = homes.engine.get("/tasks", {"filters": {"desired-state": ["running"]}})
+    tasks = [task for task in tasks if task["DesiredState"] == "running"]
 
     def is_full(row: Spec) -> bool:
         own = [task for task in tasks if task.get("NodeID") == row["ID"]]

@@ -269,8 +269,8 @@ class Lab:
                 [Finding(check.name, "fails", is_final=True)] * (check.name in self.failing_checks)
             ),
             "cluster.commands.first_aid.give": lambda *_: [],
-            "stacks.stacks.overlay_mtu": lambda *_: None,
-            "stacks.fitting.lacking_features": lambda *_: {},
+            "stacks.observe.overlay_mtu": lambda *_: None,
+            "stacks.observe.lacking_features": lambda *_: {},
             "agent.engine_api.Engine.fetch": fetch,
             "agent.engine_api.Engine.open": no_stream,
             "agent.survey.engine._is_running": lambda: True,

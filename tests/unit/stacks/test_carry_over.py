@@ -6,7 +6,7 @@ import pytest
 
 from provision.agent.docker.stack_specs import differences
 from provision.stacks import fitting
-from provision.stacks.carry_over import LABEL, carry_over
+from provision.stacks.planning.carry_over import LABEL, carry_over
 from tests.unit.compose.todays_project import read
 
 AWAITING = "{image: b, depends_on: {a: {condition: service_completed_successfully}}}"

@@ -9,7 +9,7 @@ from hypothesis import given
 
 from provision.agent.docker.stack_specs import differences
 from provision.errors import DataError
-from provision.stacks.carry_over import LABEL, carry_over
+from provision.stacks.planning.carry_over import LABEL, carry_over
 from provision.stacks.project import read_stack
 from tests.differential import merges
 from tests.differential.comparison import generated

@@ -5,13 +5,13 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
+from provision.stacks.housing import choose, needs_home
 
 from provision.access.homes import Copy, Home, Homes, constraint, constraints, data_of
 from provision.compose.stack import Stack
 from provision.errors import UsageError
 from provision.stacks import housing
-from provision.stacks.carry_over import LABEL, READING
-from provision.stacks.housing import choose, needs_home
+from provision.stacks.planning.carry_over import LABEL, READING
 from tests.unit.compose.support import load
 
 VOLUMES = """

@@ -10,7 +10,7 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.stacks import stacks
-from provision.stacks.carry_over import is_carried_over
+from provision.stacks.planning.carry_over import is_carried_over
 from tests.contract import deployed
 from tests.integration.cluster.existing.servers import created_cluster
 from tests.stored.recordings import CREATE_IMAGE

@@ -3,41 +3,33 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from provision import grouping
 from provision.access.homes import constraints, replicas
-from provision.access.view import ClusterView, NoAnswer
 from provision.cluster.survey.answers import meets
-from provision.cluster.survey.preflight import lacking_features
 from provision.compose.stack import Stack
-from provision.stacks.carry_over import UNTIL, is_carried_over
+from provision.stacks.planning.carry_over import UNTIL, is_carried_over
+from provision.stacks.planning.plan import Plan
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.specs import Row, container
 
-Row = Mapping[str, Any]
 
-
-def fit(
-    stack: Stack,
-    view: ClusterView,
-    nodes: Sequence[Row],
-    warn: Callable[[str], None],
-    running: Mapping[str, Row] | None = None,
-) -> Stack:
-    """Return the stack as it can run. ``nodes`` and the ``running`` Specs are the swarm's."""
-    services = copy.deepcopy(stack.services)
-    needs_ipvs = any(spec["EndpointSpec"].get("Mode") != "dnsrr" for spec in services)
-    lacking = _without_ipvs(view) if needs_ipvs else []
+def fit(stack: Stack, snapshot: Snapshot, warn: Callable[[str], None]) -> Stack:
+    """Return the stack as it can run."""
+    services, lacking = copy.deepcopy(stack.services), snapshot.without_ipvs
+    nodes = [row for _, row in snapshot.layout.entries]
     sections = zip(services, stack.sections.get("services", ()), strict=False)
-    is_lacking_everywhere = bool(lacking) and len(lacking) == len(view.nodes)
+    is_lacking_everywhere = bool(lacking) and set(snapshot.engines) <= set(lacking)
     adapted = []
     for spec, section in sections if is_lacking_everywhere else ():
         fits = not _ingress_ports(spec) or (replicas(spec) or 0) <= _places(spec, nodes)
         if not fits or "endpoint_mode" in section.section("deploy"):
             continue
-        if _keeps_address(spec, (running or {}).get(spec["Name"])):
+        if _keeps_address(spec, snapshot.live.get(spec["Name"])):
             warn(
                 f"service {spec['Name']} keeps its virtual address, which does not answer without "
                 f"IPVS in the nodes' kernel, {UNTIL}"
@@ -70,15 +62,40 @@ def _keeps_address(spec: Row, old: Row | None) -> bool:
     return has_address and is_carried_over(spec) and not _ingress_ports(spec)
 
 
-def _without_ipvs(view: ClusterView) -> list[str]:
-    with suppress(NoAnswer):  # The swarm can deploy without that node.
-        return [
-            node
-            for features, names in lacking_features(view).items()
-            if any(feature.name == "IPVS" for feature in features)
-            for node in names
-        ]
-    return []
+def warn_of_new_addresses(
+    plan: Plan, stack: Stack, specs: Mapping[str, Row], restarted: Collection[str]
+) -> None:
+    """Name the services that may remember the address of a task that is replaced.
+
+    Without a virtual address, a service's name resolves to its tasks. nginx looks it up only once.
+    """
+
+    def networks(spec: Row) -> set[str]:
+        return {row["Target"] for row in spec["TaskTemplate"].get("Networks") or ()} - {"host"}
+
+    def may_use(client: Row, name: str) -> bool:
+        settings = str([container(client).get(key) for key in ("Env", "Command", "Args")])
+        word = re.escape(name.removeprefix(f"{stack.name}_"))
+        is_proxy = client["EndpointSpec"].get("Ports") and not specs[name]["EndpointSpec"].get(
+            "Ports"
+        )
+        return bool(networks(client) & networks(specs[name])) and bool(
+            name in stack.dependencies.get(client["Name"], ())
+            or is_proxy
+            or re.search(rf"(\b|_){word}\b", settings)
+        )
+
+    snapshot = plan.snapshot
+    running = [name for name in specs if name in snapshot.running and snapshot.health(name).running]
+    for name in (
+        n for n in running if n in restarted and specs[n]["EndpointSpec"].get("Mode") == "dnsrr"
+    ):
+        if clients := [n for n in running if n != name and may_use(specs[n], name)]:
+            plan.warn(
+                f"service {name} gets a new address, and {', '.join(clients)} may keep the old "
+                "one, as nginx does; if so, run `provision docker service update --force "
+                f"{clients[0] if len(clients) == 1 else 'SERVICE'}` afterward"
+            )
 
 
 def _ingress_ports(spec: Row) -> list[dict[str, Any]]:

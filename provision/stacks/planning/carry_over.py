@@ -19,7 +19,7 @@ from provision.agent.docker.stack_specs import differences, keep_earlier_sources
 from provision.agent.docker.task_ends import is_job
 from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
 from provision.compose.stack import Stack
-from provision.stacks.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading
+from provision.stacks.planning.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading
 
 __all__ = ["LABEL", "READING", "UNTIL", "carry_over", "is_carried_over"]
 

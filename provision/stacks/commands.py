@@ -1,0 +1,115 @@
+"""The commands that change a stack. ``executor.execute`` describes their progress and errors."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from provision.agent.docker.registries import login_header, registry_of
+from provision.agent.docker.stack import stack_result
+from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import engine_errors
+from provision.cluster.images.source import ImageSource
+from provision.compose.stack import Stack
+from provision.errors import ProvisionError
+from provision.stacks.executor import execute
+from provision.stacks.mounted_files import read_paths
+from provision.stacks.observe import observe, observe_builds
+from provision.stacks.planning import deployment, removal, rollback
+from provision.stacks.releases import Release
+from provision.stacks.request import DeployOptions, Request
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.specs import Row, image_of
+from provision.stacks.steps.images import RemoveImage
+
+Progress = Callable[[str], None]
+
+
+def deploy(
+    cluster: Cluster,
+    stack: Stack,
+    options: DeployOptions,
+    progress: Progress,
+    built: Mapping[str, ImageSource | None] | None = None,
+) -> dict[str, Any]:
+    """Deploy a stack, and return a result like that of the module docker_stack, with a diff.
+
+    Parameters:
+        built: the result of ``build_images``.
+    """
+    built, hide = built or {}, stack.confidential.hide
+    contents = {image: min(s.images.values()) if s else "new" for image, s in built.items()}
+    request = Request(stack, options, read_paths(stack), contents, _logins(stack.services, options))
+    try:
+        plan = execute(
+            cluster,
+            stack.name,
+            partial(observe, request=request),
+            partial(deployment.plan_deployment, request=request),
+            options,
+            lambda line: progress(hide(line)),
+            {tag: source for source in built.values() if source for tag in source.images},
+        )
+    except ProvisionError as error:  # Docker's reasons and the logs of tasks can repeat values.
+        error.message, error.hint = hide(error.message), error.hint and hide(error.hint)
+        raise
+    warnings = [n.removeprefix("warning: ") for n in plan.notes if n.startswith("warning: ")]
+    return stack.confidential.hide_result(stack_result(plan.actions, warnings, plan.diff, True))
+
+
+def roll_back(
+    cluster: Cluster,
+    name: str,
+    number: int | None,
+    options: DeployOptions,
+    progress: Progress,
+    *,
+    runs_jobs: bool = False,
+) -> Release:
+    """Deploy a release again, remove the services that came after it, and return it.
+
+    Parameters:
+        number: None for the last good release, or for the one before if that one is running.
+        runs_jobs: run the release's jobs again. An old migration may not fit a newer database.
+    """
+
+    def request(snapshot: Snapshot) -> Request:
+        stack = rollback.stack_of(name, rollback.choose(snapshot, number), runs_jobs=runs_jobs)
+        return Request(
+            stack, replace(options, prune=False), logins=_logins(stack.services, options)
+        )
+
+    plan = execute(
+        cluster,
+        name,
+        lambda nodes, swarm: observe(nodes, swarm, request(swarm)),
+        lambda snapshot: rollback.plan_rollback(snapshot, request(snapshot), number),
+        options,
+        progress,
+    )
+    return rollback.choose(plan.snapshot, number)
+
+
+def remove_stack(cluster: Cluster, name: str, progress: Progress, *, check: bool = False) -> bool:
+    """Remove a stack, wait until its last task has stopped, and return whether it existed."""
+    request = Request(Stack(name, [], [], [], [], []), DeployOptions(check))
+    look, planner = (
+        partial(observe, request=request),
+        partial(removal.plan_removal, request=request),
+    )
+    return bool(execute(cluster, name, look, planner, request.options, progress).actions)
+
+
+def prune(cluster: Cluster, name: str, keep: int, progress: Progress, *, check: bool) -> int:
+    """Forget all but some releases, remove the stack's unneeded builds, and return their number."""
+    planner = partial(removal.plan_pruning, keep=keep)
+    plan = execute(cluster, name, observe_builds, planner, DeployOptions(check), progress)
+    return sum(isinstance(step, RemoveImage) for step in plan.steps)
+
+
+def _logins(specs: Iterable[Row], options: DeployOptions) -> set[str]:
+    with engine_errors():
+        images = set(map(image_of, specs)) if options.with_registry_auth else ()
+        return {registry_of(image) for image in images if login_header(image)}

@@ -1,0 +1,83 @@
+"""Lock a stack, plan, apply the rules that follow from the plan's effects, and run its steps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import nullcontext
+from dataclasses import replace
+
+from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.gate.passage import guard_project
+from provision.cluster.images.source import ImageSource
+from provision.cluster.operation import convert_no_answer
+from provision.errors import TaskFailed
+from provision.stacks import observe
+from provision.stacks.nodes import Nodes
+from provision.stacks.planning.plan import Plan
+from provision.stacks.releases import History
+from provision.stacks.request import DeployOptions
+from provision.stacks.snapshot import Snapshot
+from provision.stacks.stack_lock import locked
+from provision.terminal import clean
+from provision.transport.pool import SessionPool
+
+
+def execute(
+    cluster: Cluster,
+    stack: str,
+    look: Callable[[Nodes, Snapshot], Snapshot],
+    planner: Callable[[Snapshot], Plan],
+    options: DeployOptions,
+    progress: Callable[[str], None],
+    builds: Mapping[str, ImageSource] | None = None,
+) -> Plan:
+    """Run a command's plan, or print it in a dry run, and return it.
+
+    Parameters:
+        look: adds what the command needs from the nodes to a snapshot of the swarm.
+        progress: called with a line for each note and step, and for the tasks' progress.
+
+    Raises:
+        DataError, UsageError: the command is refused. Nothing was changed.
+        TaskFailed: Docker refuses a change, or the tasks do not run.
+    """
+    manager = manager_of(cluster)[1]
+    lock = nullcontext() if options.check else locked(manager, stack, progress)
+
+    def show(line: str) -> None:
+        progress(clean(line.rstrip()))
+
+    with lock, SessionPool() as sessions, engine_errors(), convert_no_answer():
+        nodes = Nodes(
+            cluster, manager, sessions, stack, show, builds or {}, options.with_registry_auth
+        )
+        snapshot = look(nodes, observe.observe_swarm(nodes))
+        while (plan := planner(snapshot)).questions:
+            answers = observe.answer(nodes, plan.questions, may_pull=not options.check)
+            snapshot = replace(snapshot, answers={**snapshot.answers, **answers})
+        if any(effect.verb == "delete" for step in plan.steps for effect in step.effects()):
+            guard_project(cluster.store)
+        for note in plan.notes:
+            show(note)
+        if not options.check:
+            _run(nodes, plan)
+        for step in plan.steps if options.check and plan.actions else ():
+            for line in step.describe().splitlines():
+                show(line)
+    return plan
+
+
+def _run(nodes: Nodes, plan: Plan) -> None:
+    try:
+        for step in plan.steps:
+            step.run(nodes)
+            if not step.reports_itself:
+                nodes.progress(step.describe())
+    except TaskFailed as error:
+        if plan.can_roll_back:
+            history = History(nodes.manager, nodes.stack)
+            if (good := history.current) and good.differing(history.live()):
+                back = f"`provision deploy rollback {nodes.stack}` returns to release {good.number}"
+                error.hint = "; ".join(filter(None, [error.hint, f"{back}, which worked"]))
+        raise

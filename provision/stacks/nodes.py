@@ -1,0 +1,87 @@
+"""The connections through which a stack is observed and changed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any, TypeVar
+
+from provision.access.homes import on_node
+from provision.access.swarm import node_name
+from provision.access.view import ClusterView
+from provision.agent.docker.registries import login_header
+from provision.agent.engine_api import Engine
+from provision.agent.task import ModuleFailed
+from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import engine_errors, engine_of
+from provision.cluster.images.source import ImageSource
+from provision.errors import TaskFailed, Unreachable
+from provision.threads import ThreadPool
+from provision.transport.pool import SessionPool
+
+T = TypeVar("T")
+
+
+@dataclass
+class Nodes:
+    """A cluster's nodes, for one command on one stack.
+
+    Parameters:
+        builds: the Engines that have new builds, by the builds' own tags.
+    """
+
+    cluster: Cluster
+    manager: Engine
+    sessions: SessionPool
+    stack: str
+    progress: Callable[[str], None]
+    builds: Mapping[str, ImageSource] = field(default_factory=dict)
+    sends_logins: bool = False
+
+    @cached_property
+    def view(self) -> ClusterView:
+        return ready_view(self.cluster, self.manager, self.sessions)
+
+    @cached_property
+    def engines(self) -> dict[str, Engine]:
+        """Return the Engines that answer, those of managers first."""
+        nodes = sorted(self.view.nodes, key=lambda node: node.swarm != "manager")
+        return _in_parallel([n.name for n in nodes], lambda node: engine_of(self.cluster, node))
+
+    def ask_engines(self, ask: Callable[[Engine], T]) -> dict[str, T]:
+        """Return a function's result for each Engine that answers."""
+        return _in_parallel(list(self.engines), lambda node: ask(self.engines[node]))
+
+    def data(self, node: str, function: str, *arguments: Any) -> Any:
+        """Call a function of ``provision.agent.data``. Raises NoAnswer."""
+        return on_node(self.view, self.cluster.node(node), function, *arguments)
+
+    def login(self, image: str) -> dict[str, str]:
+        """Return the header with the login for an image's registry, if the user has allowed it."""
+        return login_header(image) if self.sends_logins else {}
+
+
+def _in_parallel(nodes: list[str], ask: Callable[[str], T]) -> dict[str, T]:
+    def attempt(node: str) -> list[tuple[str, T]]:
+        with suppress(Unreachable, TaskFailed, ModuleFailed):
+            return [(node, ask(node))]
+        return []
+
+    with ThreadPool(max(1, min(len(nodes), 16))) as pool:
+        return dict(pair for pairs in pool.map(attempt, nodes) for pair in pairs)
+
+
+def down_nodes(cluster: Cluster, manager: Engine) -> set[str]:
+    """Return the nodes that the swarm lists as down. Connecting to them may take a long timeout."""
+    with engine_errors():
+        rows = manager.get("/nodes")
+    up = {node_name(cluster.nodes, row) for row in rows if row["Status"]["State"] != "down"}
+    return {node_name(cluster.nodes, row) for row in rows} - up
+
+
+def ready_view(cluster: Cluster, manager: Engine, sessions: SessionPool) -> ClusterView:
+    """Return a view of the cluster without the nodes that are down."""
+    view, down = cluster.view(sessions), down_nodes(cluster, manager)
+    return replace(view, nodes=[node for node in view.nodes if node.name not in down])

@@ -1,0 +1,295 @@
+"""Read the snapshot of a stack, and answer the questions of its planner."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import tarfile
+from collections.abc import Collection, Iterable
+from contextlib import closing, suppress
+from dataclasses import replace
+from http.client import HTTPException
+from typing import Any
+
+from provision.access import homes
+from provision.access.view import NoAnswer, Node
+from provision.agent.data import STACK_FOLDERS
+from provision.agent.docker.images import content_of, find_image, read_progress
+from provision.agent.docker.networks import swarm_networks
+from provision.agent.docker.registries import DOCKER_HUB, full_name, registry_of, split_name
+from provision.agent.docker.stack_specs import EARLIER_SOURCE, STACK_LABEL
+from provision.agent.engine_api import Engine, EngineError
+from provision.agent.survey.stored import SERVICE_LABEL, may_hold_data
+from provision.agent.task import ModuleFailed
+from provision.cluster.images.names import version_name
+from provision.cluster.images.source import registry_digest
+from provision.cluster.survey.network_check import overlay_mtu
+from provision.cluster.survey.preflight import lacking_features
+from provision.compose.conflicts import SwarmObjects
+from provision.errors import ProvisionError
+from provision.stacks.nodes import Nodes
+from provision.stacks.request import Request
+from provision.stacks.snapshot import (
+    AskFiles,
+    AskImage,
+    AskRegistry,
+    Container,
+    Image,
+    Question,
+    Resolved,
+    Snapshot,
+)
+from provision.stacks.specs import Row, binds, image_of, mounts, repository, stack_folder
+from provision.threads import ThreadPool
+from provision.verify.checks import services
+
+_REGISTRY_TIMEOUT = 20.0
+_DENIED = re.compile(
+    r"unauthorized|denied|authenticat|authorization|auth credentials", re.IGNORECASE
+)
+
+
+def observe_swarm(nodes: Nodes) -> Snapshot:
+    """Return what a manager knows. Raises ModuleFailed."""
+    manager = nodes.manager
+    networks = swarm_networks(manager)
+    objects = SwarmObjects(
+        manager.get("/services"), networks, manager.get("/secrets"), manager.get("/configs")
+    )
+    layout = homes.Layout.of(
+        nodes.cluster.nodes, objects.services, manager.get("/nodes"), objects.configs
+    )
+    return Snapshot(nodes.stack, objects, manager.get("/tasks"), layout)
+
+
+def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
+    """Add what the nodes have of the running and of the requested services."""
+    snapshot, stack = _with_containers(nodes, swarm), request.stack
+    names = {image_of(spec) for spec in (*stack.services, *swarm.running.values())}
+    images = _images(nodes, {*map(full_name, names), *nodes.builds})
+    versions = {
+        version_name(name, image.content)
+        for name in (full_name(image_of(spec)) for spec in stack.services)
+        for image in images[name].values()
+        if "@" not in name
+    }
+    images |= _images(nodes, versions - images.keys())
+    for container in (c for name in swarm.running for c in snapshot.containers_of(name)):
+        known = images.setdefault(container.image_id, {})
+        engine = nodes.engines[container.node]
+        if container.node not in known and (row := find_image(engine, container.image_id)):
+            known[container.node] = _image(row, _digest_in(row, container.image_name))
+    existing = {row["Name"] for row in swarm.objects.networks}
+    has_new_network = any("body" in n and n["name"] not in existing for n in stack.networks)
+    needs_ipvs = any(s.get("EndpointSpec", {}).get("Mode") != "dnsrr" for s in stack.services)
+    may_be_stopped = stack.services and any(swarm.health(name).exited for name in swarm.services)
+    findings = services.replicas.findings(nodes.view) if may_be_stopped else []
+    return replace(
+        snapshot,
+        images=images,
+        copies=_copies(nodes, snapshot, request),
+        paths=_paths(nodes, request),
+        stopped=[finding.node.removeprefix("service ") for finding in findings if finding.repair],
+        without_ipvs=_without_ipvs(nodes) if needs_ipvs else [],
+        mtu=overlay_mtu(nodes.cluster, nodes.view) if has_new_network else 0,
+    )
+
+
+def observe_builds(nodes: Nodes, swarm: Snapshot) -> Snapshot:
+    """Add the containers, and all images from the repositories that a stack uses."""
+    names = [image for release in swarm.releases.by_id.values() for image in release.images]
+    repositories = set(map(repository, (*names, *map(image_of, swarm.live.values()))))
+    lists = nodes.ask_engines(lambda engine: engine.get("/images/json")).values()
+    tags = {tag for rows in lists for row in rows for tag in row.get("RepoTags") or ()}
+    images = _images(nodes, {tag for tag in tags if repository(tag) in repositories})
+    return replace(_with_containers(nodes, swarm), images=images)
+
+
+def _with_containers(nodes: Nodes, swarm: Snapshot) -> Snapshot:
+    rows = nodes.ask_engines(lambda e: (e.get("/info"), e.get("/containers/json", {"all": True})))
+    return replace(
+        swarm,
+        engines=list(rows),
+        managers=[n.name for n in nodes.cluster.nodes if n.swarm == "manager" and n.name in rows],
+        containerd=[n for n in rows if "io.containerd" in str(rows[n][0].get("DriverStatus"))],
+        silent=[name for name in nodes.cluster.endpoints if name not in rows],
+        containers=[_container(node, row) for node in rows for row in rows[node][1]],
+    )
+
+
+def _container(node: str, row: Row) -> Container:
+    labels = row.get("Labels") or {}
+    return Container(
+        row["Id"],
+        min(row.get("Names") or [""], key=len).lstrip("/"),
+        node,
+        labels.get(SERVICE_LABEL, ""),
+        labels.get(STACK_LABEL, ""),
+        row["State"] not in ("exited", "created", "dead", "removing"),
+        row["Image"],
+        row["ImageID"],
+        {
+            posixpath.normpath(mount["Destination"]): mount.get("Name") or mount["Source"]
+            for mount in row.get("Mounts") or ()
+            if mount["RW"] and mount["Type"] in ("volume", "bind")
+        },
+    )
+
+
+def _image(row: dict[str, Any], digest: str = "") -> Image:
+    config = row.get("Config") or {}
+    volumes = sorted(posixpath.normpath(f"/{v.lstrip('/')}") for v in config.get("Volumes") or ())
+    return Image(content_of(row), digest, volumes, config.get("Cmd") or ())
+
+
+def _digest_in(row: Row, name: str) -> str:
+    own = [text for text in row.get("RepoDigests") or () if repository(text) == repository(name)]
+    return min(own, default="").partition("@")[2]
+
+
+def _images(nodes: Nodes, names: Collection[str]) -> dict[str, dict[str, Image]]:
+    def read(engine: Engine) -> dict[str, Image]:
+        return {
+            name: _image(row, registry_digest(engine, name) if row.get("RepoDigests") else "")
+            for name in names
+            if (row := find_image(engine, name))
+        }
+
+    found = nodes.ask_engines(read) if names else {}
+    return {name: {n: own[name] for n, own in found.items() if name in own} for name in names}
+
+
+def _copies(nodes: Nodes, snapshot: Snapshot, request: Request) -> homes.Copies:
+    """Examine all data that the stack has, had or wants. Only unplaced copies are measured."""
+    layout, specs = snapshot.layout, [*request.stack.services, *snapshot.running.values()]
+    own = {source for spec in specs for source in homes.data_of(spec)}
+    own |= {stack_folder(nodes.stack, path.relative) for path in request.paths.values()}
+    own |= {m[EARLIER_SOURCE] for s in specs for m in binds(s) if m.get(EARLIER_SOURCE)}
+    used = {
+        s for n in snapshot.running for c in snapshot.containers_of(n) for s in c.sources.values()
+    }
+    lists = nodes.ask_engines(lambda engine: engine.get("/volumes").get("Volumes") or ()).values()
+    own |= {r["Name"] for rows in lists for r in rows if r["Name"].startswith(f"{nodes.stack}_")}
+    has_mounts = bool(own or used) or any(map(mounts, specs))
+    if not has_mounts:
+        return {}
+    recorded = {source for home in layout.records.values() for source in home.data}
+    sources = filter(may_hold_data, own | used | recorded)
+    # A new service may need a home although none of these exists, so the nodes are always asked.
+    copies = homes.find_copies(nodes.view, {*sources, stack_folder(nodes.stack, ".")})
+    settled = {source for home in layout.in_use() for source in home.data}
+    is_placing = any(
+        homes.replicas(s) in (0, 1) and not homes.has_home(snapshot.running.get(s["Name"], s))
+        for s in request.stack.services
+        if mounts(s)
+    )
+    single = [spec for spec in request.stack.services if homes.replicas(spec) in (0, 1)]
+    wanted = {source for spec in single for source in homes.data_of(spec)}
+    wanted |= {s for s in own if s.startswith(STACK_FOLDERS) and is_placing}
+    unplaced = {s for rows in copies.values() for s in rows if s in wanted - settled}
+    measured = homes.find_copies(nodes.view, unplaced, measure=True)
+    return {node: {**rows, **measured.get(node, {})} for node, rows in copies.items()}
+
+
+def _paths(nodes: Nodes, request: Request) -> dict[str, set[str]]:
+    rows = [mount for spec in request.stack.services for mount in binds(spec)]
+    paths = {path for m in rows for path in (m["Source"], m.get(EARLIER_SOURCE)) if path}
+    for name, path in request.paths.items():
+        paths |= {stack_folder(nodes.stack, path.relative), *(f"{name}/{e}" for e in path.entries)}
+    answers = {}
+
+    def ask(node: Node) -> tuple[()]:
+        with suppress(ProvisionError, TypeError):  # no sudo, or a malformed answer
+            answers[node.name] = paths & set(nodes.data(node.name, "existing", sorted(paths)))
+        return ()
+
+    nodes.view.for_each(nodes.view.nodes if paths else (), ask)
+    return answers
+
+
+def _without_ipvs(nodes: Nodes) -> list[str]:
+    with suppress(NoAnswer):  # The swarm can deploy without that node.
+        return [
+            node
+            for features, names in lacking_features(nodes.view).items()
+            if any(feature.name == "IPVS" for feature in features)
+            for node in names
+        ]
+    return []
+
+
+def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> dict[Question, Any]:
+    """Return the answers to a planner's questions."""
+
+    def ask(question: Question) -> tuple[Question, Any]:
+        match question:
+            case AskRegistry(image):
+                return question, resolve(nodes, image)
+            case AskImage(image, node):
+                return question, find_or_pull(nodes, image, node if may_pull else "")
+            case AskFiles(image, folder):
+                engine = _engine_with(nodes, image)
+                return question, engine and _has_files(engine, image, folder)
+
+    with ThreadPool(8) as pool:
+        return dict(pool.map(ask, questions))
+
+
+def resolve(nodes: Nodes, image: str) -> Resolved:
+    """Ask an image's registry for its digest, through a manager."""
+    engine, path = (
+        nodes.manager.waiting(_REGISTRY_TIMEOUT),
+        f"/distribution/{full_name(image)}/json",
+    )
+    try:
+        return Resolved(
+            engine.request("GET", path, headers=nodes.login(image))["Descriptor"]["digest"]
+        )
+    except ModuleFailed as failure:
+        reason = failure.reason if isinstance(failure, EngineError) else failure.message
+        needs_login = getattr(failure, "status", 0) == 401 or _DENIED.search(reason)
+    login = f"`docker login {registry_of(image)}`".replace(f" {DOCKER_HUB}", "")
+    advice = f"its registry asks for a login; run {login}, and deploy with --with-registry-auth"
+    if nodes.login(image):
+        advice = (
+            f"its registry refuses your login or lacks the image; run {login}, and deploy again"
+        )
+    return Resolved("", " ".join(reason.split()), advice if needs_login else "")
+
+
+def _engine_with(nodes: Nodes, image: str) -> Engine | None:
+    if build := nodes.builds.get(image):
+        return build.engine
+    return next((engine for engine in nodes.engines.values() if find_image(engine, image)), None)
+
+
+def find_or_pull(nodes: Nodes, image: str, node: str = "") -> Image | None:
+    """Return an image of any node. If none has it, the named node pulls it."""
+    engine = _engine_with(nodes, image)
+    if engine is None and (engine := nodes.engines.get(node)):
+        nodes.progress(f"pulling {image} on {node}")
+        query = {"fromImage": split_name(image.partition("@")[0])[0], "tag": split_name(image)[1]}
+        with suppress(ModuleFailed):  # The task reports it, and may have a login of its own.
+            read_progress(
+                engine.waiting().request("POST", "/images/create", query, None, nodes.login(image))
+            )
+    row = find_image(engine, image) if engine else None
+    return _image(row) if row else None
+
+
+def _has_files(engine: Engine, image: str, folder: str) -> bool | None:
+    """Look into an image, through a container that never starts. Hidden files do not count."""
+    body = {"Image": image, "Entrypoint": ["none"], "NetworkDisabled": True}
+    with suppress(ModuleFailed, OSError, HTTPException, tarfile.TarError):
+        path = f"/containers/{engine.post('/containers/create', body)['Id']}"
+        try:
+            connection, response = engine.open("GET", f"{path}/archive", {"path": f"{folder}/."})
+            with closing(connection), tarfile.open(fileobj=response, mode="r|") as archive:
+                return any(
+                    m.size and not posixpath.basename(m.name).startswith(".") for m in archive
+                )
+        except EngineError as error:
+            return False if error.status == 404 else None
+        finally:
+            engine.delete(path, {"v": True, "force": True})
+    return None

@@ -1,0 +1,46 @@
+"""The result of a planner."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from provision.agent.docker.stack_specs import Changes
+from provision.stacks.snapshot import Question, Snapshot
+from provision.stacks.steps import Step
+
+
+@dataclass
+class Plan:
+    """Steps, and what the user has to know about them.
+
+    Attributes:
+        questions: facts that the snapshot lacks. The plan is valid only without any.
+        diff: the settings that change, by service.
+        can_roll_back: a failure should point to the last good release.
+    """
+
+    snapshot: Snapshot = field(repr=False)
+    steps: list[Step] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    questions: set[Question] = field(default_factory=set)
+    diff: dict[str, Changes] = field(default_factory=dict, repr=False)
+    can_roll_back: bool = False
+
+    @property
+    def actions(self) -> list[str]:
+        """Return a line for each change. A stack that is as requested has none."""
+        return [line for s in self.steps if s.effects() for line in s.describe().splitlines()]
+
+    def ask(self, question: Question) -> Any:
+        """Return the answer to a question, or None while it is open."""
+        if question not in self.snapshot.answers:
+            self.questions.add(question)
+        return self.snapshot.answers.get(question)
+
+    def say(self, line: str) -> None:
+        if line and line not in self.notes:
+            self.notes.append(line)
+
+    def warn(self, text: str) -> None:
+        self.say(f"warning: {text}")

@@ -1,0 +1,135 @@
+"""Read and compare the specifications of services, in the format of the Engine's API."""
+
+from __future__ import annotations
+
+import copy
+import posixpath
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from provision.access import homes
+from provision.agent.data import STACK_FOLDERS
+from provision.agent.docker.registries import split_name
+from provision.agent.docker.stack_specs import STACK_LABEL, Changes, differences
+from provision.cluster.swarm.pins import unpinned
+from provision.compose.names import PREDEFINED_NETWORKS
+
+Spec = dict[str, Any]
+Row = Mapping[str, Any]
+
+STOPPED = "provision.stopped"
+"""The label of a service that a deployment has stopped in order to start it with other data."""
+
+
+def container(spec: Row) -> Spec:
+    return spec["TaskTemplate"].get("ContainerSpec") or {}
+
+
+def image_of(spec: Row) -> str:
+    return str(container(spec).get("Image", ""))
+
+
+def short_name(image: str) -> str:
+    """Return an image's name as an Engine lists it."""
+    return image.removeprefix("docker.io/").removeprefix("library/")
+
+
+def repository(image: str) -> str:
+    return short_name(split_name(image.partition("@")[0])[0])
+
+
+def stack_of(spec: Row) -> str:
+    return str((spec.get("Labels") or {}).get(STACK_LABEL, ""))
+
+
+def mounts(spec: Row) -> dict[str, Spec]:
+    """Return a service's mounts by their targets."""
+    return {posixpath.normpath(m["Target"]): m for m in container(spec).get("Mounts") or ()}
+
+
+def binds(spec: Row) -> list[Spec]:
+    return [m for m in mounts(spec).values() if m["Type"] == "bind" and "{{" not in m["Source"]]
+
+
+def file_targets(spec: Row) -> list[str]:
+    """Return where a service's configs and secrets are in its containers."""
+    rows = (*container(spec).get("Configs", ()), *container(spec).get("Secrets", ()))
+    return [row["File"]["Name"] for row in rows if row.get("File")]
+
+
+def ports(spec: Row) -> list[Spec]:
+    """Return the ports that a service publishes under a fixed number."""
+    return [p for p in (spec.get("EndpointSpec") or {}).get("Ports", ()) if p.get("PublishedPort")]
+
+
+def is_within(path: str, folder: str) -> bool:
+    """Return whether a path or volume is another one, or a part of it."""
+    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
+def overlapping(sources: Iterable[str], others: Iterable[str]) -> list[str]:
+    others = list(others)
+    return sorted(s for s in sources if any(is_within(s, o) or is_within(o, s) for o in others))
+
+
+def with_names(spec: Row, networks: Mapping[str, str]) -> Spec:
+    """Return a running service's Spec with the names of its networks in place of their IDs."""
+    result = copy.deepcopy(dict(spec))
+    result.setdefault("EndpointSpec", {})
+    for network in result["TaskTemplate"].get("Networks") or ():
+        network["Target"] = networks.get(network["Target"], network["Target"])
+    return result
+
+
+def unplaced(spec: Row) -> Spec:
+    """Return a Spec in the form of a release: without homes, pins and forced updates."""
+    result = copy.deepcopy(unpinned(spec))
+    task = result["TaskTemplate"]
+    task.pop("ForceUpdate", None)
+    if texts := homes.constraints(result):
+        task["Placement"]["Constraints"] = [t for t in texts if not homes.is_constraint(t)]
+    return result
+
+
+def changes(old: Row, new: Row) -> Changes:
+    """Return the differences of two Specs. Secrets and configs are compared by their names."""
+
+    def without_ids(spec: Row) -> Row:
+        references = {
+            f"{title}s": [{**row, f"{title}ID": ""} for row in container(spec).get(f"{title}s", ())]
+            for title in ("Secret", "Config")
+        }
+        task = {**spec["TaskTemplate"], "ContainerSpec": container(spec) | references}
+        return {**spec, "TaskTemplate": task}
+
+    return differences(without_ids(old), without_ids(new))
+
+
+def replaces_tasks(paths: Iterable[str]) -> bool:
+    """Return whether Swarm replaces a service's tasks for these differences."""
+    return any(
+        path.startswith(("TaskTemplate.", "EndpointSpec.")) and ".Placement." not in path
+        for path in paths
+    )
+
+
+def stack_folder(stack: str, relative: str) -> str:
+    """Return where the nodes keep the data of a path in a project, such as ``./data``."""
+    parts = ("_parent" if part == ".." else part for part in relative.split("/"))
+    return posixpath.normpath("/".join((STACK_FOLDERS, stack, *parts)))
+
+
+def references(specs: Iterable[Row]) -> dict[str, list[Spec]]:
+    """Return the objects that services use, by kind, as a stack's external ones."""
+    names: dict[str, set[str]] = {"networks": set(), "secrets": set(), "configs": set()}
+    for spec in specs:
+        names["networks"] |= {row["Target"] for row in spec["TaskTemplate"].get("Networks") or ()}
+        for kind, title in (("secrets", "Secret"), ("configs", "Config")):
+            names[kind] |= {row[f"{title}Name"] for row in container(spec).get(f"{title}s") or ()}
+    return {
+        kind: [
+            {"name": name, "predefined": kind == "networks" and name in PREDEFINED_NETWORKS}
+            for name in sorted(own)
+        ]
+        for kind, own in names.items()
+    }

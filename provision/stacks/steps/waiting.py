@@ -1,0 +1,189 @@
+"""Steps that wait until services run, or until they are gone."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from provision.access.view import ClusterView
+from provision.agent.docker.convergence import Watch
+from provision.agent.docker.stack import require_kept
+from provision.agent.docker.stack_parts import stack_objects
+from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.engine_api import Engine
+from provision.agent.task import ModuleFailed
+from provision.errors import TaskFailed
+from provision.stacks.nodes import Nodes
+from provision.stacks.observe import resolve
+from provision.stacks.specs import Row, changes, image_of
+from provision.stacks.steps import Step
+from provision.stacks.steps.objects import REMOVAL_TIMEOUT
+from provision.verify.checks.published import accepting_ports, closed_port_hint, is_serving
+from provision.waiting import attempts
+
+PORT_TIMEOUT = 15.0
+"""Seconds to wait for a program to listen on its port after its container has started."""
+
+_FAILED_PULL = re.compile(r"No such image|failed to resolve reference|pull access denied")
+
+
+@dataclass(frozen=True)
+class AwaitHealth(Step):
+    """Wait until services are healthy with these Specs. ``Watch`` explains the other fields."""
+
+    specs: Mapping[str, Row] = field(repr=False)
+    timeout: float
+    changed: Collection[str]
+    must_finish: Collection[str] = ()
+    is_unproven: bool = False
+    may_fail: bool = False
+    reports_itself = True
+
+    def describe(self) -> str:
+        return f"Waited for {', '.join(self.specs)}"
+
+    def run(self, nodes: Nodes) -> None:
+        rows = stack_objects(nodes.manager, "services", nodes.stack)
+        ids = [row["ID"] for row in rows if row["Spec"]["Name"] in self.specs]
+        watch = Watch(
+            nodes.manager,
+            f"stack {nodes.stack}",
+            {"id": ids},
+            [name for name in self.changed if name in self.specs],
+            must_finish=self.must_finish,
+            is_unproven=self.is_unproven,
+        )
+        try:
+            if ids:
+                watch.wait(self.timeout, nodes.progress)
+            require_kept(nodes.manager, nodes.stack, self.specs, changes)
+        except ModuleFailed as failure:
+            if not self.may_fail:
+                raise TaskFailed(failure.message, hint=self._hint(nodes, failure)) from None
+            nodes.progress(f"warning: the previous version does not run: {failure.message}")
+
+    def _hint(self, nodes: Nodes, failure: ModuleFailed) -> str:
+        service, text = failure.result.get("service"), failure.message
+        if _FAILED_PULL.search(text):
+            images = (image_of(spec) for name, spec in self.specs.items() if name in text)
+            hint = next(filter(None, (resolve(nodes, image).advice for image in images)), "")
+            hint += "; or " * bool(hint)
+            hint += (
+                "run `provision image push IMAGE` to load an image on the nodes without a registry"
+            )
+        elif service is None:
+            hint = f"run `provision docker stack ps {nodes.stack}` to see the tasks"
+        elif "no suitable node" in text:
+            hint = "lower its replicas or reservations, or correct its constraints"
+        elif "last log lines" not in text:
+            hint = (
+                f"correct the cause, and deploy again; see `provision docker service ps {service}`"
+            )
+        else:
+            hint = f"run `provision docker service logs {service}` to see the output of the tasks"
+        if failure.result.get("update_state") == "rollback_completed":
+            image = image_of(nodes.manager.get(f"/services/{service}")["Spec"])
+            return f"{hint}; {service} was rolled back to its previous version ({image})"
+        return hint
+
+
+@dataclass(frozen=True)
+class AwaitPorts(Step):
+    """Wait until the published ports of services accept connections."""
+
+    services: Collection[str]
+    timeout: float = PORT_TIMEOUT
+    reports_itself = True
+
+    def describe(self) -> str:
+        return f"Checked the ports of {', '.join(self.services)}"
+
+    def run(self, nodes: Nodes) -> None:
+        query = {"filters": {"label": [f"{STACK_LABEL}={nodes.stack}"]}, "status": True}
+        rows = [
+            r for r in nodes.manager.get("/services", query) if r["Spec"]["Name"] in self.services
+        ]
+        require_open_ports(nodes.view, rows, self.timeout)
+
+
+@dataclass(frozen=True)
+class AwaitRemoval(Step):
+    """Wait until a removed stack has no running container, and its networks are gone."""
+
+    reports_itself = True
+
+    def describe(self) -> str:
+        return "Waited for its tasks to stop"
+
+    def run(self, nodes: Nodes) -> None:
+        def has_tasks(engine: Engine) -> bool:
+            labels = (row.get("Labels") or {} for row in engine.get("/containers/json"))
+            return any(own.get(STACK_LABEL) == nodes.stack for own in labels)
+
+        for _ in attempts(REMOVAL_TIMEOUT):
+            left = [f"tasks on {node}" for node, has in nodes.ask_engines(has_tasks).items() if has]
+            left += [
+                f"network {r['Name']}"
+                for r in stack_objects(nodes.manager, "networks", nodes.stack)
+            ]
+            if not left:
+                return
+        raise TaskFailed(
+            f"stack {nodes.stack} still has {', '.join(left)} after {REMOVAL_TIMEOUT} s",
+            hint="run `provision docker ps` to see what keeps running",
+        )
+
+
+@dataclass(frozen=True)
+class Fail(Step):
+    """End a deployment that has done all it can, but whose services cannot all run."""
+
+    message: str
+    hint: str | None
+
+    def describe(self) -> str:
+        return ""
+
+    def run(self, nodes: Nodes) -> None:
+        raise TaskFailed(self.message, hint=self.hint)
+
+
+def require_open_ports(
+    view: ClusterView, services: Sequence[Mapping[str, Any]], timeout: float = PORT_TIMEOUT
+) -> None:
+    """Wait until every published TCP port of the running services accepts connections.
+
+    A port in ``ingress`` mode must be open on every node. In ``host`` mode, one node is enough.
+
+    Parameters:
+        services: the services in the format of the Engine's API, with their status.
+        timeout: seconds to wait.
+
+    Raises:
+        TaskFailed: a port does not accept connections.
+    """
+    ports = {
+        (port["PublishedPort"], port["PublishMode"]): service["Spec"]["Name"]
+        for service in services
+        for port in (service.get("Endpoint") or {}).get("Ports") or ()
+        if port["Protocol"] == "tcp" and port.get("PublishedPort") and is_serving(service)
+    }
+    for elapsed in attempts(timeout) if ports else ():
+        numbers = {port for port, _ in ports}
+        open_ports = accepting_ports(view, {node.name: numbers for node in view.nodes})
+        for (port, mode), service in list(ports.items()):
+            closed_nodes = [
+                node for node, node_ports in open_ports.items() if port not in node_ports
+            ]
+            if not closed_nodes or (mode == "host" and len(closed_nodes) < len(open_ports)):
+                del ports[port, mode]
+            elif elapsed >= timeout:
+                raise TaskFailed(
+                    f"the tasks of service {service} run, but its port {port} does not accept "
+                    f"connections on {', '.join(sorted(closed_nodes))}",
+                    hint=closed_port_hint(service, mode),
+                )
+        if not ports:
+            return
