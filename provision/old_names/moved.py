@@ -12,12 +12,14 @@ _FOLDERS = {
     "project": "project_file project_folders project_links project_roles project_schema workspace",
     "survey": "network_check node_faults preflight software versions",
 }
-_STACKS = """builds docker_client examples fitting housing mounted_files project releases rollback
-stack_lock stacks versions"""
+_STACKS = "builds docker_client examples mounted_files planning.fitting project releases"
 
 MOVED = {
     f"provision.cluster.{name}": f"provision.cluster.{folder}.{name.rpartition('.')[2]}"
     for folder, names in _FOLDERS.items()
     for name in names.split()
-} | {f"provision.cluster.workloads.{name}": f"provision.stacks.{name}" for name in _STACKS.split()}
+} | {
+    f"provision.cluster.workloads.{name.rpartition('.')[2]}": f"provision.stacks.{name}"
+    for name in _STACKS.split()
+}
 """Maps each old name of a module to today's."""

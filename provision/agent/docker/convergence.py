@@ -273,14 +273,6 @@ def unfinished_work(engine: Engine, service: Mapping[str, Any]) -> Tuple[str, bo
     return needed_retry(service, tasks_of(engine, service))
 
 
-def has_ended_tasks(engine: Engine, service: Mapping[str, Any]) -> bool:
-    """Return whether a service has a replica that has ended, and that Swarm does not replace."""
-    if is_job(service["Spec"]) or not can_end(service["Spec"]):
-        return False
-    health = assess(service, tasks_of(engine, service))
-    return bool(health.finished or health.dead)
-
-
 def _progress(service: Mapping[str, Any], health: Health) -> str:
     name, state = service["Spec"]["Name"], update_state(service)
     if is_job(service["Spec"]):

@@ -5,20 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import List
 
-from provision.agent.docker.service_state import (
-    Health,
-    Row,
-    assess,
-    can_end,
-    is_current,
-    is_job,
-    is_server,
-)
+from provision.agent.docker.service_state import Row, is_current, is_job
 from provision.agent.docker.streams import demultiplexed
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
 
-__all__ = ["Ends", "attempts_of", "can_end", "is_job", "is_server", "last_lines", "tasks_of"]
+__all__ = ["attempts_of", "is_job", "last_lines", "tasks_of"]
 
 _LOG_LINES, _LOG_TIMEOUT = 15, 5
 
@@ -27,10 +19,6 @@ def tasks_of(engine: Engine, service: Row) -> List[Row]:
     """Return the tasks of a service, the oldest first."""
     tasks = engine.get("/tasks", {"filters": {"service": [service["ID"]]}})
     return sorted(tasks, key=lambda task: str(task["CreatedAt"]))
-
-
-def Ends(engine: Engine, service: Row) -> Health:  # noqa: N802
-    return assess(service, tasks_of(engine, service))
 
 
 def attempts_of(engine: Engine, service: Row) -> List[Row]:
