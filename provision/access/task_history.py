@@ -11,7 +11,6 @@ from typing import Any
 
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.agent.docker.service_state import by_replica as by_replica
 
 Task = Mapping[str, Any]
 

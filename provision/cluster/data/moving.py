@@ -26,6 +26,7 @@ from provision.access.homes import (
     replicas,
 )
 from provision.access.view import NoAnswer, Node
+from provision.agent.docker.service_state import assess
 from provision.agent.engine_api import segment
 from provision.cluster.act.steps import Step
 from provision.cluster.data import archives
@@ -281,7 +282,8 @@ def wait_until_running(operation: Operation, service: str, seconds: float) -> No
             homes.engine.get("/tasks", {"filters": {"service": [service]}}),
             key=lambda task: task["CreatedAt"],
         )
-        if tasks and tasks[-1]["Status"]["State"] in ("running", "complete"):
+        # The state of an earlier update, such as a paused one, says nothing about this task.
+        if not assess(homes.engine.get(f"/services/{segment(service)}"), tasks).missing:
             return
     operation.progress(
         clean(f"warning: service {service} does not run yet: {reason or latest_error(tasks)}")

@@ -15,7 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from provision.access.swarm import answering_manager, members, tasks
+from provision.access.task_history import was_stopped
 from provision.access.view import NoAnswer, Node
+from provision.agent.docker.service_state import assess, is_periodic
 from provision.agent.engine_api import segment
 from provision.cluster.operation import Operation
 from provision.terminal import clean
@@ -66,15 +68,16 @@ def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
         return
     manager = answering_manager(operation.view)
     engine = operation.view.engine(manager, "list the swarm's services")
-    specs = [row["Spec"] for row in engine.get("/services")]
-    waiting = {spec["Name"]: spec for spec in specs if LABEL in (spec.get("Labels") or {})}
+    rows = [row for row in engine.get("/services") if LABEL in (row["Spec"].get("Labels") or {})]
+    waiting = {row["Spec"]["Name"]: row for row in rows}
     if waiting:
         operation.progress(clean(f"waiting until these services run: {', '.join(waiting)}"))
     hosts = _hosts(operation, manager)
     for _ in attempts(wait, 1):
-        for name, spec in list(waiting.items()):
+        for name, row in list(waiting.items()):
+            spec = row["Spec"]
             homes = Counter(_record(spec)["homes"])
-            running = _running(operation, manager, name)
+            running = _running(operation, manager, row)
             replicas = (spec["Mode"].get("Replicated") or {}).get("Replicas", 0)
             awaited = sum(count for host, count in homes.items() if host in hosts)
             if running.total() >= min(replicas, awaited):
@@ -84,8 +87,8 @@ def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
         if not waiting:
             _marker(operation).unlink()
             return
-    for name, spec in waiting.items():
-        nodes = ", ".join(_record(spec)["homes"])
+    for name, row in waiting.items():
+        nodes = ", ".join(_record(row["Spec"])["homes"])
         operation.progress(
             clean(
                 f"warning: service {name} does not run yet, and stays pinned to its data on "
@@ -167,16 +170,17 @@ def _update(
             return
 
 
-def _running(operation: Operation, manager: Node, service: str) -> Counter[str]:
-    """Return how many tasks of a service run on each host that is ready."""
+def _running(operation: Operation, manager: Node, service: Mapping[str, Any]) -> Counter[str]:
+    """Return how many replicas run, have finished or await their next run, per ready host."""
     view = operation.view
     names = {row.id: row.host_name for row in members(view, manager) if row.state == "ready"}
-    return Counter(
-        names[task["NodeID"]]
-        for task in tasks(view, manager, service=service)
-        if task.get("NodeID") in names
-        and task["DesiredState"] == task["Status"]["State"] == "running"
-    )
+    own = tasks(view, manager, service=service["Spec"]["Name"])
+    # A task that was stopped gets a successor, which has to start with the data.
+    stopped = {task["ID"]: was_stopped(view, task) for task in assess(service, own).exited}
+    health = assess(service, own, stopped=stopped)
+    resting = health.resting if is_periodic(service["Spec"]) else []
+    settled = (*health.running, *health.finished, *resting)
+    return Counter(names[task["NodeID"]] for task in settled if task.get("NodeID") in names)
 
 
 def _arrival(service: str, homes: Counter[str], running: Counter[str]) -> str:

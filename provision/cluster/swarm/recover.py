@@ -15,9 +15,8 @@ from pathlib import Path
 
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
-from provision.access.task_history import by_replica
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
-from provision.agent.docker.task_ends import is_job
+from provision.agent.docker.service_state import by_replica, is_job
 from provision.agent.engine_api import Engine
 from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines

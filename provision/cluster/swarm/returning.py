@@ -20,7 +20,8 @@ from provision.access.homes import (
 )
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
-from provision.agent.engine_api import Engine
+from provision.agent.docker.service_state import assess, by_replica
+from provision.agent.engine_api import Engine, segment
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.homes import record, set_labels, update
 from provision.terminal import clean
@@ -119,13 +120,14 @@ def label_homes(operation: Operation) -> None:
 
 
 def _revive(homes: Homes, service: str) -> None:
-    """Replace a task that lost its label, if its restart policy does not."""
+    """Replace a task that lost its label, if its restart policy does so late or never."""
     tasks = homes.engine.get("/tasks", {"filters": {"service": [service]}})
-    last = max(tasks, key=lambda task: task["CreatedAt"], default=None)
-    if (
-        last
-        and last["DesiredState"] == "shutdown"
-        and "constraints" in last["Status"].get("Err", "")
+    health = assess(homes.engine.get(f"/services/{segment(service)}"), tasks)
+    # Unlike ``stalled``, this includes a successor that Swarm has not placed yet.
+    histories = by_replica(task for task in tasks if task not in health.delayed)
+    if health.missing and any(
+        last["DesiredState"] == "shutdown" and "constraints" in last["Status"].get("Err", "")
+        for last, *_ in histories
     ):
         replace_tasks(homes.engine, service)
 
