@@ -2,8 +2,8 @@
 
 import pytest
 
-from provision.agent.docker.stack import stages
 from provision.errors import DataError
+from provision.stacks.planning.rollout import stages
 from tests.unit.compose.todays_project import FILES, read
 
 

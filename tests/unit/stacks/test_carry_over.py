@@ -1,13 +1,12 @@
 """Settings that a running service has ignored do not disturb it."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from provision.agent.docker.stack_specs import differences
-from provision.stacks import fitting
 from provision.stacks.planning.carry_over import LABEL, carry_over
+from provision.stacks.planning.fitting import fit
 from tests.unit.compose.todays_project import read
+from tests.unit.stacks.snapshots import snapshot
 
 AWAITING = "{image: b, depends_on: {a: {condition: service_completed_successfully}}}"
 each_setting = pytest.mark.parametrize(
@@ -93,9 +92,7 @@ def test_an_awaited_job_does_not_run_again():
     ("before", "after", "mode"),
     [("", "", "vip"), ("", "user: other", "dnsrr"), ("ports: [80]", "ports: [80]", "dnsrr")],
 )
-def test_without_ipvs_only_new_tasks_and_dead_ports_get_dnsrr(before, after, mode, monkeypatch):
-    monkeypatch.setattr(fitting, "_without_ipvs", lambda view: view.nodes)
-    running, nodes = {"st_a": earlier(before)}, [{"Spec": {"Availability": "active"}}]
-    wanted = carry_over(stack(after), running, (), print)
-    fitted = fitting.fit(wanted, SimpleNamespace(nodes=["n1"]), nodes, print, running)
+def test_without_ipvs_only_new_tasks_and_dead_ports_get_dnsrr(before, after, mode):
+    swarm = snapshot(earlier(before), without_ipvs=["n1"])
+    fitted = fit(carry_over(stack(after), swarm.live, (), print), swarm, print)
     assert fitted.services[0]["EndpointSpec"]["Mode"] == mode

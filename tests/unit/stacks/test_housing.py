@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
-from provision.stacks.housing import choose, needs_home
 
-from provision.access.homes import Copy, Home, Homes, constraint, constraints, data_of
-from provision.compose.stack import Stack
+from provision.access.homes import Copy, Home, constraint, constraints, data_of
 from provision.errors import UsageError
-from provision.stacks import housing
 from provision.stacks.planning.carry_over import LABEL, READING
+from provision.stacks.planning.placement import Placement, choose, needs_home
+from provision.stacks.planning.plan import Plan
 from tests.unit.compose.support import load
+from tests.unit.stacks.snapshots import snapshot
 
 VOLUMES = """
   data: {}
@@ -70,20 +68,18 @@ def test_an_outdated_copy_is_no_home():
 
 
 @pytest.fixture
-def plan(monkeypatch):
+def plan():
     """Return the last Spec as it is placed, and the homes. ``old`` ran on b, and a has files."""
 
     def plan(specs, old, copy_on_b):
         copies = {"a": {"st_data": FULL}, "b": {"st_data": copy_on_b} if copy_on_b else {}}
-        monkeypatch.setattr(housing, "find_copies", lambda *_, **__: copies)
-        task = {"NodeID": "b", "CreatedAt": "", "Spec": {}}
-        task["Status"] = {"ContainerStatus": {"ContainerID": "1"}}
-        ready = {"Spec": {"Availability": "active"}, "Status": {"State": "ready"}}
-        nodes = [(n, {"ID": n, "Description": {"Hostname": n}, **ready}) for n in copies]
-        homes = Homes(SimpleNamespace(get=lambda *_: [task]), {}, {old["Name"]: old}, nodes)
-        planner = housing.Housing(None, homes, print)
-        placed = planner.plan(Stack("st", [], [], [], specs, [])).services[-1]
-        return placed, [home.node for home in planner.chosen.values()]
+        task = {"ServiceID": old["Name"], "NodeID": "b", "CreatedAt": "", "Spec": {}}
+        task |= {"DesiredState": "running", "Status": {"ContainerStatus": {"ContainerID": "1"}}}
+        result = Plan(snapshot(old, nodes=list(copies), tasks=[task], copies=copies))
+        placement = Placement(result, copies, {})
+        placed = placement.place({spec["Name"]: spec for spec in specs})
+        print(*result.notes)
+        return placed[specs[-1]["Name"]], [step.home.node for step in placement.new_homes]
 
     return plan
 

@@ -2,18 +2,16 @@
 
 import os
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
-from provision.access.homes import Homes
 from provision.errors import DataError
-from provision.stacks.mounted_files import with_mounted_files
+from provision.stacks.mounted_files import read_paths
+from provision.stacks.planning.mounts import Mounts
+from provision.stacks.planning.plan import Plan
 from provision.stacks.project import find_files, read_project
-
-EMPTY_NODE = SimpleNamespace(
-    nodes=["n1"], for_each=lambda nodes, ask: ask("n1"), probe=lambda *_, action: []
-)
+from provision.stacks.request import Request
+from tests.unit.stacks.snapshots import snapshot
 
 
 @pytest.fixture(autouse=True)
@@ -35,8 +33,11 @@ def send(more="", mount=".:/app:ro", *, env_files=(), stored=(), warn=pytest.fai
     write("compose.yaml", f"services:\n  a: {{image: a, volumes: ['{mount}']}}\n{more}")
     stack = read_project("st", find_files("st", (), env_files), {}, print).stack
     rows = [{"Spec": {"Name": config["name"], **config["body"]}} for config in stored]
-    swarm = Homes(SimpleNamespace(get=lambda *_: rows), {}, {}, [("n1", {})])
-    return with_mounted_files(stack, EMPTY_NODE, swarm, warn, is_strict=True)
+    plan = Plan(snapshot(configs=rows, paths={"n1": []}))
+    Mounts(plan, Request(stack, paths=read_paths(stack)), stack).resolve()
+    for note in plan.notes:
+        warn(note)
+    return stack
 
 
 def files(stack, kind):
@@ -124,7 +125,7 @@ def test_a_warning_names_the_configs_that_hold_earlier_versions_of_a_secret():
 def test_messages_about_a_mount_show_no_variable():
     write(".env", "V=canary")
     with pytest.raises(DataError, match=r"/\$\{V\}, which no node has"):
-        send(mount="./$V:/app")
+        send(mount="./$V:/app:ro")
     write("canary", "x")
     warnings = []
     send(mount="./$V:/app", warn=warnings.append)

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 import pytest
-from provision.stacks.stacks import require_open_ports
 
 from provision.errors import TaskFailed
+from provision.stacks.steps.waiting import require_open_ports
 from provision.verify.checks.base import Answer, ClusterView, Node
 from tests.unit.fake_nodes import FakeNodes
 

@@ -6,16 +6,24 @@ import base64
 import json
 import tempfile
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from provision.access.view import ClusterView
 from provision.agent.docker.connection import connect
+from provision.agent.modules.docker_stack import SPEC
 from provision.agent.task import ModuleTask
 from provision.errors import TaskFailed
-from provision.stacks import stacks
+from provision.old_names import stacks as old_stacks
+from provision.stacks import commands, executor
+from provision.stacks.project import read_stack
+from provision.stacks.request import DeployOptions
 from tests.unit.agent.docker.fake_engine import FakeEngine
+from tests.unit.fake_nodes import FakeNodes
 from tests.unit.runner.harness import Project, Recorded
 
 FILE = """
@@ -85,29 +93,45 @@ def test_paths_start_at_the_first_file_or_at_the_home_folder(
     assert [mount["Source"] for mount in mounts] == [f"{tmp_path}/a", f"{Path.home()}/b"]
 
 
+@pytest.mark.parametrize("has_cluster", [True, False])
 def test_neither_the_module_nor_the_command_shows_values(
-    project: Project, engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    project: Project,
+    engine: Any,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    has_cluster: bool,
 ) -> None:
     file = tmp_path / "stack.yml"
     file.write_text("services: {web: {image: i, env_file: e}}")
     (tmp_path / "e").write_text("PW=canary-new")
-    client = connect(ModuleTask(stacks.SPEC.validate({"name": "st", "docker_host": engine.host})))
-    monkeypatch.setattr(stacks, "manager_of", lambda cluster: ("a", client))
-    monkeypatch.setattr(stacks, "_with_mtu", lambda cluster, engine, networks: networks)
-    stack = stacks.read_stack("st", [str(file)], {})
+    client = connect(ModuleTask(SPEC.validate({"name": "st", "docker_host": engine.host})))
+    monkeypatch.setattr(executor, "manager_of", lambda cluster: ("a", client))
+    monkeypatch.setattr(executor, "locked", lambda *_: nullcontext())
+    monkeypatch.setattr(commands, "observe", lambda nodes, swarm, request: swarm)
+    cluster = SimpleNamespace(nodes=[], view=lambda sessions: ClusterView([], FakeNodes()))
+    stack = read_stack("st", [str(file)], {})
+    network = {"Id": "net1", "Name": "st_default", "Scope": "swarm", "Driver": "overlay"}
+    networks = [stack.networks[0]["body"] | network]
+    engine.answers["GET", "/networks"] = (200, json.dumps(networks).encode())
+    engine.answers["GET", "/tasks"] = engine.answers["GET", "/nodes"] = (200, b"[]")
+
+    def command(**flags: bool) -> dict[str, Any]:
+        options = DeployOptions(resolve_image="never", **flags)
+        if has_cluster:
+            return commands.deploy(cluster, stack, options, print)
+        return old_stacks.deploy(client, stack, options, print)
 
     engine.answers["POST", "/services/create"] = (400, {"message": "bad canary-new"})
     failure = str(deploy(project, engine, str(file)).results("a"))
     assert "bad " in failure and "canary" not in failure
     with pytest.raises(TaskFailed, match=r"bad \$\{PW\}"):
-        stacks.apply(None, stack, stacks.DeployOptions(detach=True), print)
+        command(detach=True)
 
     rows = json.dumps([{"ID": "svc1", "Version": {"Index": 1}, "Spec": stack.services[0]}])
     engine.answers["GET", "/services"] = (200, rows.replace("-new", "-old").encode())
-    engine.answers["GET", "/tasks"] = engine.answers["GET", "/nodes"] = (200, b"[]")
     for output in (
         deploy(project, engine, str(file), check=True, diff=True).results("a"),
-        stacks.apply(None, stack, stacks.DeployOptions(check=True), print),
+        command(check=True),
     ):
         assert "PW=******** (new)" in str(output) and "canary" not in str(output)
 
