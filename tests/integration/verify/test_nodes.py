@@ -10,7 +10,6 @@ import pytest
 
 from provision.access.agent_nodes import AgentNodes, UnreachableNodes
 from provision.transport.pool import SessionPool
-from provision.verify import nodes
 from provision.verify.checks.base import CONNECTION_REFUSED, HttpRequest
 
 pytestmark = pytest.mark.node
@@ -45,8 +44,8 @@ def test_a_command_gets_its_standard_input(node: Any, agent_nodes: AgentNodes) -
 def test_a_command_that_never_ends_does_not_block_a_check(
     node: Any, agent_nodes: AgentNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(nodes, "COMMAND_TIMEOUT", 1.0)
-    for command in ("sleep 60", "yes"):
+    monkeypatch.setattr("provision.access.agent_nodes.COMMAND_TIMEOUT", 1.0)
+    for command in ("sleep 30", "yes"):
         assert agent_nodes.run(node.name, command).rc != 0
     assert agent_nodes.run(node.name, "cat", "text\n").stdout == "text\n"
 
