@@ -6,7 +6,19 @@ Source: https://docs.docker.com/reference/api/engine/
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, BinaryIO, Callable, List, Mapping, Optional, Tuple, Union
+from contextlib import contextmanager, suppress
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    BinaryIO,
+    Callable,
+    Iterator,
+    List,
+    Mapping,
+    Optional,
+    Tuple,
+    Union,
+)
 from urllib.parse import quote, urlencode, urlsplit
 
 from provision.agent import service_requests
@@ -45,7 +57,7 @@ class EngineSilent(ModuleFailed):
 
 
 class Engine:
-    """One Docker Engine. Each call opens and closes its own connection.
+    """One Docker Engine. Each call opens and closes its own connection, except in ``keep_alive``.
 
     Parameters:
         host: ``unix:///path``, ``tcp://host:port``, ``http://`` or ``https://``.
@@ -69,6 +81,19 @@ class Engine:
         self._tls = tls
         self._connector = connector
         self._version = None if api_version == "auto" else api_version
+        self._idle: Optional[List[HTTPConnection]] = None
+
+    @contextmanager
+    def keep_alive(self) -> Iterator[None]:
+        """Reuse the connections of GET requests, which are safe to repeat if one has closed."""
+        idle: List[HTTPConnection] = []
+        self._idle = idle
+        try:
+            yield
+        finally:
+            self._idle = None
+            for connection in idle:
+                connection.close()
 
     @property
     def version(self) -> Tuple[int, ...]:
@@ -143,7 +168,10 @@ class Engine:
         from http.client import HTTPException
 
         target = f"/v{self._negotiate_version()}{path}"
-        connection = self._connect()
+        reused = None
+        with suppress(IndexError):  # Another thread may take the last one.
+            reused = self._idle.pop() if self._idle and method == "GET" else None
+        connection = reused or self._connect()
         try:
             url = target + query_string(query)
             answer = self._send(connection, method, url, body, headers or {})
@@ -154,7 +182,10 @@ class Engine:
                 raise EngineError(message, answer.status, reason)
         except (OSError, HTTPException) as error:
             connection.close()
-            raise self.unreachable(error) from None
+            failure = self.unreachable(error)
+            if reused and not isinstance(failure, EngineSilent):
+                return self.open(method, path, query, body, headers)
+            raise failure from None
         except BaseException:
             connection.close()
             raise
@@ -176,12 +207,17 @@ class Engine:
         from http.client import HTTPException
 
         connection, answer = self.open(method, path, query, body, headers)
+        idle = None
         try:
-            return answer.getheader("Content-Type", ""), answer.read()
+            content, idle = answer.read(), self._idle
+            return answer.getheader("Content-Type", ""), content
         except (OSError, HTTPException) as error:
             raise self.unreachable(error) from None
         finally:
-            connection.close()
+            if idle == []:  # A second one could lie unused until a firewall has dropped it.
+                idle.append(connection)
+            else:
+                connection.close()
 
     def _negotiate_version(self) -> str:
         if self._version is None:

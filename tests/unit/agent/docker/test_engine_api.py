@@ -4,6 +4,7 @@ import io
 import socket
 import tempfile
 import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -125,3 +126,28 @@ def test_the_error_for_missing_tls_files_names_them(tmp_path):
 
 def test_names_in_paths_are_quoted():
     assert segment("a/b c") == "a%2Fb%20c"
+
+
+def test_only_reads_reuse_a_connection_and_a_closed_one_is_replaced():
+    requests = []
+
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self):
+            requests.append(self.connection)
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+            self.close_connection = self.path.endswith("/last")
+
+        def do_POST(self):
+            self.do_GET()
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        engine = Engine(f"tcp://127.0.0.1:{server.server_port}", api_version="1.41")
+        with engine.keep_alive():
+            for request in ("GET /a", "POST /b", "GET /last", "GET /c", "GET /d"):
+                engine.request(*request.split())
+        engine.get("/e")
+        server.shutdown()
+    assert [requests.index(connection) for connection in requests] == [0, 1, 0, 3, 3, 5]
