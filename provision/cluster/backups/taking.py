@@ -15,7 +15,7 @@ from itertools import dropwhile
 from pathlib import Path
 from typing import IO
 
-from provision.access.homes import Homes, data_of, replicas, setting
+from provision.access.homes import Homes, constraint, constraints, data_of, replicas, setting
 from provision.agent.docker.images import find_image
 from provision.cluster.act.steps import Step
 from provision.cluster.backups import contents
@@ -26,6 +26,7 @@ from provision.cluster.consul import backup as consul_backup
 from provision.cluster.data import archives
 from provision.cluster.data.moving import Household, places
 from provision.cluster.data.restic import LastBackup, NoRepository, Repository
+from provision.cluster.images.names import names_to_save
 from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup as swarm_backup
@@ -100,7 +101,9 @@ class Taking:
     def _warnings(self) -> Iterator[str]:
         saved = places(self._homes)
         for name, spec in self._homes.specs.items():
-            if name not in saved and (data := ", ".join(data_of(spec))):
+            followed = (h for h in saved.values() if constraint(h.service) in constraints(spec))
+            unsaved = data_of(spec).keys() - {source for home in followed for source in home.data}
+            if name not in saved and (data := ", ".join(sorted(unsaved))):
                 yield clean(f"warning: {data} is not saved for {name}, which is no single replica")
         if (self._homes.engine.get("/swarm")["Spec"].get("EncryptionConfig") or {}).get(
             "AutoLockManagers"
@@ -168,7 +171,7 @@ class Taking:
         images = {
             (spec["TaskTemplate"].get("ContainerSpec") or {}).get("Image", "@") for spec in specs
         }
-        wanted = {image for image in images if "@" not in image}  # Only registries give digests.
+        wanted = names_to_save(images)
         ready = {name for name, row in self._homes.entries if row["Status"]["State"] == "ready"}
         for node in sorted(self._cluster.nodes, key=lambda node: node.swarm != "manager"):
             if not wanted or node.name not in ready or self._operation.view.check_connection(node):

@@ -18,6 +18,7 @@ from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
 from provision.cluster.gate.passage import Visit, change
+from provision.cluster.images.names import names_to_save
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.removal import forget_certificates, remove_from_clusters
 from provision.cluster.nodes.roles import cluster_state
@@ -237,7 +238,7 @@ def _local_images(operation: Operation, survey: Survey, node: Node) -> set[str]:
             engine = operation.view.engine(manager, f"read service {service}")
             template = engine.get(f"/services/{segment(service)}")["Spec"]["TaskTemplate"]
             images.add(str(template["ContainerSpec"]["Image"]))
-    return {image for image in images if "@" not in image}
+    return names_to_save(images)
 
 
 def _drain(

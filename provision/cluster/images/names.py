@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from provision.agent.docker.images import tag
 from provision.agent.docker.registries import split_name
@@ -36,3 +37,9 @@ def add_name(engine: Engine, image: str, name: str) -> None:
 def plain_name(name: str, content: str) -> str:
     """Return a name without the suffix that ``version_name`` adds for this content."""
     return name.removesuffix(f"-{content[:_DIGITS]}")
+
+
+def names_to_save(images: Iterable[str]) -> set[str]:
+    """Return the services' images that a registry may lack, also under their names in files."""
+    names = {image for image in images if "@" not in image}  # Only registries give digests.
+    return names | {re.sub(rf"-[0-9a-f]{{{_DIGITS}}}$", "", name) for name in names}

@@ -110,8 +110,9 @@ def push(
     elif targets:
         results += _send(source, targets, progress)
     if local and not check:
+        used = _used_images(cluster)
         with ThreadPool(len(nodes)) as pool:
-            results = list(pool.map(lambda result: _mark(cluster, source, result), results))
+            results = list(pool.map(lambda result: _mark(cluster, source, result, used), results))
     return sorted(results, key=lambda result: nodes.index(result.node))
 
 
@@ -197,16 +198,24 @@ def has_images(engine: Engine, source: ImageSource) -> bool:
     return bool(images) and all(find_same(engine, name, content) for name, content in images)
 
 
-def _mark(cluster: Cluster, source: ImageSource, result: Pushed) -> Pushed:
-    """Give version tags to the images that would otherwise count as pulled."""
+def _used_images(cluster: Cluster) -> set[str]:
+    with suppress(ProvisionError, ModuleFailed):  # Images can be pushed without a swarm.
+        tasks = (row["Spec"]["TaskTemplate"] for row in manager_of(cluster)[1].get("/services"))
+        return {(task.get("ContainerSpec") or {}).get("Image", "") for task in tasks}
+    return set()
+
+
+def _mark(cluster: Cluster, source: ImageSource, result: Pushed, used: set[str]) -> Pushed:
+    """Add the version tags that services use, or without which images would count as pulled."""
     if result.error:
         return result
     try:
         engine = engine_of(cluster, result.node)
         with engine_errors(result.node):
             for name, content in source.images.items():
-                if "@" not in name and registry_digest(engine, name):
-                    add_name(engine, name, version_name(name, content))
+                version = version_name(name, content)
+                if "@" not in name and (version in used or registry_digest(engine, name)):
+                    add_name(engine, name, version)
     except (Unreachable, TaskFailed) as error:
         return Pushed(result.node, "failed", error=error)
     return result

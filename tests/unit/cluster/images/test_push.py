@@ -95,6 +95,7 @@ def lab(tmp_path: Path, source: ImageSource, monkeypatch: pytest.MonkeyPatch) ->
     lab = Lab(tmp_path, source)
     for module in (engines, pushing, sources):
         monkeypatch.setattr(module, "engine_of", lab.engine_of)
+    monkeypatch.setattr(pushing, "_used_images", lambda cluster: set())
     yield lab
     for fake in lab.engines.values():
         fake.close()
