@@ -329,6 +329,13 @@ def move(household: Household, node: str, wait: float = DRAIN_TIMEOUT) -> Step:
         *(
             Effect("move", "service", h.service, origin, "it is down during the copy")
             for h in household.members
+            if h.service in household.homes.specs
+        ),
+        *(
+            Effect("restart", "service", name, node, "Swarm runs this job again beside its data")
+            for name, spec in household.homes.specs.items()
+            if "ReplicatedJob" in spec["Mode"]
+            and any(constraint(h.service) in constraints(spec) for h in household.members)
         ),
         *(data_effect("move", source, origin, f"to {node}") for source in sources),
         *(effect for effect in household.displaced(node, sources) if effect.node == node),
