@@ -166,13 +166,13 @@ def stack(
     prefix = "dry run: " if check else ""
 
     def show(line: str) -> None:
-        progress("", prefix + line)
+        progress("", prefix + settings(ctx).with_cluster(line))
 
     def run(cluster: Cluster) -> dict[str, Any]:
         built = builds.build_images(
             cluster, definition.builds, show, on_manager=build_on_manager, check=check
         )
-        return commands.deploy(cluster, definition.stack, options, show, built)
+        return commands.deploy(cluster, definition.stack, options, show, built, _warn)
 
     result = change_services(ctx, single_step(f"deploy stack {name}", run), rehearses=check)
     if diff:
@@ -187,6 +187,7 @@ def stack(
 
 
 def _warn(warning: str) -> None:
+    warning = settings(click.get_current_context()).with_cluster(warning)
     click.secho(f"warning: {warning}", fg="yellow", err=True)
 
 

@@ -178,8 +178,6 @@ def _break_cycles(needs: dict[str, dict[str, str]], services: Section, warnings:
             f"{services.section(cycle[0]).location('depends_on')}: these services depend on each "
             f"other: {' -> '.join(cycle)}, so {effects}; remove one of their entries in depends_on"
         )
-    if all(condition == "started" for own in needs.values() for condition in own.values()):
-        needs.clear()  # Nothing waits, so the order does not matter.
 
 
 def _cycle(needs: Mapping[str, Collection[str]]) -> list[str]:
@@ -246,8 +244,9 @@ def _unpublish_loopback(stack: str, name: str, services: Section) -> Iterator[st
         target = tcp[0].raw("target")
         note += (
             f"; from this machine, use `provision ssh -L {tcp[0].raw('published') or target}:"
-            f"ADDRESS:{target} NODE`, with its container's address in "
-            "`provision ssh NODE docker network inspect docker_gwbridge`"
+            f"ADDRESS:{target} NODE`, with the address that "
+            "`provision ssh NODE docker network inspect docker_gwbridge` lists for its ID in "
+            "`provision ssh NODE docker ps`"
         )
     yield f"{private[0].at}: {private[0].at.hide(note)}"
 

@@ -190,13 +190,18 @@ class Versions:
             fill(plan, Images(plan, wanted))
             return plan
 
-        def show(line: str) -> None:
-            text = line.removeprefix("warning: ")
-            (self.progress if text == line else self.warn)(text)
-
         look = partial(observe, request=wanted)
         with _lent_lock(stack.name, self.options.check):
-            execute(self.cluster, stack.name, look, planner, self.options, show, sources)
+            execute(
+                self.cluster,
+                stack.name,
+                look,
+                planner,
+                self.options,
+                self.progress,
+                sources,
+                self.warn,
+            )
 
 
 def _builds(specs: Iterable[Row]) -> dict[str, str]:

@@ -33,6 +33,7 @@ def deploy(
     options: DeployOptions,
     progress: Progress,
     built: Mapping[str, ImageSource | None] | None = None,
+    warn: Progress | None = None,
 ) -> dict[str, Any]:
     """Deploy a stack, and return a result like that of the module docker_stack, with a diff.
 
@@ -51,11 +52,13 @@ def deploy(
             options,
             lambda line: progress(hide(line)),
             {tag: source for source in built.values() if source for tag in source.images},
+            (lambda text: warn(hide(text))) if warn else None,
         )
     except ProvisionError as error:  # Docker's reasons and the logs of tasks can repeat values.
         error.message, error.hint = hide(error.message), error.hint and hide(error.hint)
         raise
     warnings = [n.removeprefix("warning: ") for n in plan.notes if n.startswith("warning: ")]
+    warnings += plan.image_warnings
     return stack.confidential.hide_result(stack_result(plan.actions, warnings, plan.diff, True))
 
 

@@ -31,12 +31,14 @@ def execute(
     options: DeployOptions,
     progress: Callable[[str], None],
     builds: Mapping[str, ImageSource] | None = None,
+    warn: Callable[[str], None] | None = None,
 ) -> Plan:
     """Run a command's plan, or print it in a dry run, and return it.
 
     Parameters:
         look: adds what the command needs from the nodes to a snapshot of the swarm.
         progress: called with a line for each note and step, and for the tasks' progress.
+        warn: gets the warnings about images in place of ``progress``.
 
     Raises:
         DataError, UsageError: the command is refused. Nothing was changed.
@@ -48,7 +50,13 @@ def execute(
     def show(line: str) -> None:
         progress(clean(line.rstrip()))
 
-    with lock, SessionPool() as sessions, engine_errors(), convert_no_answer():
+    with (
+        manager.keep_alive(),
+        lock,
+        SessionPool() as sessions,
+        engine_errors(),
+        convert_no_answer(),
+    ):
         nodes = Nodes(
             cluster, manager, sessions, stack, show, builds or {}, options.with_registry_auth
         )
@@ -58,6 +66,11 @@ def execute(
             snapshot = replace(snapshot, answers={**snapshot.answers, **answers})
         if any(effect.verb == "delete" for step in plan.steps for effect in step.effects()):
             guard_project(cluster.store)
+        for text in plan.image_warnings:
+            if warn:
+                warn(clean(text))
+            else:
+                show(f"warning: {text}")
         for note in plan.notes:
             show(note)
         if not options.check:

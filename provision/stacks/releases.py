@@ -23,7 +23,17 @@ from provision.agent.docker.swarm import update_object
 from provision.agent.docker.task_ends import tasks_of
 from provision.agent.engine_api import Engine, segment
 from provision.errors import UsageError
-from provision.stacks.specs import Row, Spec, container, image_of, stack_of, unplaced, with_names
+from provision.stacks.specs import (
+    Row,
+    Spec,
+    container,
+    image_of,
+    mounts,
+    put_mount,
+    stack_of,
+    unplaced,
+    with_names,
+)
 
 FORMAT = 1
 KEPT = 5
@@ -143,14 +153,23 @@ class History(Releases):
             remove(self._engine, "configs", identity)
             del self.releases[identity]
 
-    def amend(self, images: Mapping[str, tuple[str, str]], jobs: Collection[str]) -> None:
-        """Replace plain names of images by service, and add jobs to the current release."""
+    def amend(
+        self,
+        images: Mapping[str, tuple[str, str]],
+        jobs: Collection[str],
+        volumes: Collection[tuple[str, Spec]],
+    ) -> None:
+        """Replace plain image names and anonymous volumes, and add jobs to the current release."""
         current = self.current
         for identity, release in list(self.releases.items()):
             services = copy.deepcopy(release.services)
             for name, (plain, exact) in images.items():
                 if name in services and image_of(services[name]) == plain:
                     container(services[name])["Image"] = exact
+            for name, mount in (pair for pair in volumes if pair[0] in services):
+                own = mounts(services[name]).get(mount["Target"], {"Type": "volume"})
+                if own["Type"] == "volume" and not own.get("Source"):
+                    put_mount(services[name], mount["Target"], mount)
             finished = sorted({*release.jobs, *(jobs if release is current else ())})
             if (amended := replace(release, services=services, jobs=finished)) != release:
                 self._rewrite(identity, amended)

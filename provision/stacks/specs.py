@@ -47,6 +47,11 @@ def mounts(spec: Row) -> dict[str, Spec]:
     return {posixpath.normpath(m["Target"]): m for m in container(spec).get("Mounts") or ()}
 
 
+def put_mount(spec: Spec, target: str, mount: Spec) -> None:
+    merged = mounts(spec) | {target: mount}
+    container(spec)["Mounts"] = sorted(merged.values(), key=lambda row: str(row["Target"]))
+
+
 def binds(spec: Row) -> list[Spec]:
     return [m for m in mounts(spec).values() if m["Type"] == "bind" and "{{" not in m["Source"]]
 

@@ -5,12 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import List
 
-from provision.agent.docker.service_state import Row, is_current, is_job
+from provision.agent.docker.service_state import Row, is_current
 from provision.agent.docker.streams import demultiplexed
 from provision.agent.engine_api import Engine, segment
 from provision.agent.task import ModuleFailed
-
-__all__ = ["attempts_of", "is_job", "last_lines", "tasks_of"]
 
 _LOG_LINES, _LOG_TIMEOUT = 15, 5
 

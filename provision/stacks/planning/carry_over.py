@@ -15,8 +15,8 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
+from provision.agent.docker.service_state import is_job
 from provision.agent.docker.stack_specs import differences, keep_earlier_sources
-from provision.agent.docker.task_ends import is_job
 from provision.compose.for_swarm import IMPLIED_KEY, SHARED_MEMORY, Implied
 from provision.compose.stack import Stack
 from provision.stacks.planning.earlier_reading import EARLIER, LABEL, READING, with_earlier_reading

@@ -45,10 +45,10 @@ def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
         images.add_command(spec, pulls=False)
     declared = _carried_over(plan, stack)
     stack = fit(declared, snapshot, plan.warn)
-    for spec in (spec for spec in stack.services if _gets_new_tasks(snapshot, spec)):
-        images.pin(spec)
-        if spec["Name"] in bare:
-            images.add_command(spec, pulls=True)
+    replaced = [spec for spec in stack.services if _gets_new_tasks(snapshot, spec)]
+    images.pin(replaced)
+    for spec in (spec for spec in replaced if spec["Name"] in bare):
+        images.add_command(spec, pulls=True)
 
     names = [spec["Name"] for spec in stack.services]
     absent = [name for name in snapshot.running if name not in names]
@@ -63,9 +63,11 @@ def plan_deployment(snapshot: Snapshot, request: Request) -> Plan:
         plan.say(f"note: the files lack {', '.join(orphans)}, which only --prune removes")
 
     steps = rollout.steps(paths.seeds, is_unproven=not snapshot.releases.is_settled)
+    if plan.questions:
+        return plan
     if any(step.effects() for step in steps):
         plan.steps += [RecordFirst(snapshot.running)] * _lacks_first_release(plan, request)
-        plan.steps += [Amend(rollout.previous_images, _late_jobs(snapshot)), Select(None, False)]
+        plan.steps += [Amend({}, _late_jobs(snapshot)), Select(None, False)]
     elif not (options.detach or all(snapshot.health(name).is_healthy for name in names)):
         plan.steps.append(Select(None, False))
     plan.steps += [*steps, *_note_volumes(plan, stack, images)]
@@ -138,15 +140,11 @@ def _runs_once(spec: Row) -> bool:
 
 
 def _note_volumes(plan: Plan, stack: Stack, images: Images) -> list[Step]:
-    """Name the ``VOLUME``s that are not kept, once per service and image."""
+    """Name the ``VOLUME``s that are not kept, until a service was deployed with that image."""
     unmounted, unknown = {}, []
     for spec in stack.services:
         old = plan.snapshot.running.get(spec["Name"])
-        if (
-            old
-            and written_name(old) == written_name(spec)
-            and is_carried_over(old) == is_carried_over(spec)
-        ):
+        if old and written_name(old) == written_name(spec) and not is_carried_over(old):
             continue
         if image := images.details(spec, pulls=False):
             unmounted[spec["Name"]] = [path for path in image.volumes if path not in mounts(spec)]

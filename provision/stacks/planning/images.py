@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.docker.stack_specs import IMAGE_LABEL
-from provision.cluster.images.names import is_version_of, version_name
+from provision.cluster.images.names import is_version_of, plain_name, version_name
 from provision.cluster.swarm.homes import allowed, candidates
 from provision.errors import TaskFailed
 from provision.stacks.planning.plan import Plan
@@ -36,6 +36,7 @@ class Images:
     def __init__(self, plan: Plan, request: Request) -> None:
         self._plan, self._snapshot, self._request = plan, plan.snapshot, request
         self._policy = request.options.resolve_image
+        self._unpinned: dict[str, set[str]] = {}
         self._builds: dict[str, tuple[str, list[str]]] = {}
         """The content of each chosen build, and its other names on the nodes."""
 
@@ -85,7 +86,7 @@ class Images:
         if version := self._local_build(spec, name):
             return version
         if not self._is_local(name):
-            self._plan.warn(
+            self._plan.warn_of_image(
                 f"service {spec['Name']} runs an earlier build of {name}, which comes from a "
                 "registry; add `--resolve-image always` to deploy the registry's current build"
             )
@@ -96,8 +97,17 @@ class Images:
         pushed = (image for image in self._stored(name).values() if not image.digest)
         return any(version_name(name, image.content) not in known for image in pushed)
 
-    def pin(self, spec: Spec) -> None:
-        """Give a service whose tasks are replaced anyway the exact name of today's image."""
+    def pin(self, specs: Iterable[Spec]) -> None:
+        """Give services whose tasks are replaced anyway the exact names of today's images."""
+        for spec in specs:
+            self._pin(spec)
+        for reason, names in self._unpinned.items():
+            self._plan.warn_of_image(
+                f"cannot pin {', '.join(sorted(names))}, so a restart can change the version: "
+                + reason
+            )
+
+    def _pin(self, spec: Spec) -> None:
         image, current = written_name(spec), image_of(spec)
         name = full_name(image)
         if "@" in image or is_id(image) or not _is_same_name(current, image):
@@ -119,10 +129,8 @@ class Images:
             or "".join(pulled if len(pulled) == 1 else ())
         )
         if not digest:
-            self._plan.warn(
-                f"{image} is not pinned, so a restart can change its version: "
-                + (answer.advice or f"its registry cannot be asked ({answer.error})")
-            )
+            reason = answer.advice or f"the registry cannot be asked ({answer.error})"
+            self._unpinned.setdefault(reason, set()).add(image)
             return
         container(spec)["Image"] = f"{image}@{digest}"
         if current.partition("@")[2] not in ("", digest):
@@ -177,14 +185,14 @@ class Images:
         effect = (
             "keeps its build" if spec["Name"] in self._snapshot.running else "has no fixed build"
         )
-        self._plan.warn(
+        self._plan.warn_of_image(
             f"service {spec['Name']} {effect}, because the nodes do not all have the same {name}; "
             f"run `provision image push {name}`, and deploy again"
         )
         return ""
 
     def _build(self, name: str, content: str, *aliases: str) -> str:
-        version = version_name(name, content)
+        version = version_name(plain_name(name, content), content)
         self._builds[version] = content, [name, *aliases]
         return version
 
@@ -254,7 +262,7 @@ class Images:
             if lacking := [n for n in snapshot.engines if n in reached and n not in stored]:
                 yield SendImage(version, content, lacking, aliases, origin)
                 if silent := [node for node in snapshot.silent if node in needed]:
-                    self._plan.warn(
+                    self._plan.warn_of_image(
                         f"cannot send {version} to {', '.join(silent)}, which is down or does not "
                         "answer; repeat this command when it is back"
                     )

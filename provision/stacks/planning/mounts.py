@@ -69,9 +69,16 @@ class Mounts:
         uses = list(self._uses(mistakes))
         places: dict[str, str] = {}
         for find in (self._earlier_place, self._new_place):
-            for spec, mount, _ in uses:
+            for spec, mount, at in uses:
                 if mount["Source"] in paths.keys() - places.keys() and (place := find(spec, mount)):
                     places[mount["Source"]] = place
+                    if place in self.seeds and place in self._present:
+                        raise DataError(
+                            f"service {spec['Name']} cannot get first contents in {place}, because "
+                            "the stack already has data below that folder",
+                            at=at,
+                            hint=f"remove {SEED}, or move these files to a folder of their own",
+                        )
         for spec, mount, at in uses:
             source = mount["Source"]
             outer = max((path for path in places if is_within(source, path)), key=len, default="")
@@ -216,9 +223,10 @@ class Mounts:
         if path and not error:
             self._attach(spec, mount, path)
             if is_writable:
-                self._plan.warn(
-                    f"{at.hide(subject)}, so it gets a read-only copy; add :ro, or {seed}"
-                )
+                # A folder around other mounts is the project's code, and no data.
+                count = sum(is_within(other, mount["Source"]) for other in self._request.paths)
+                way = "add :ro" if count > 1 or path.relative == "." else f"add :ro, or {seed}"
+                self._plan.warn(f"{at.hide(subject)}, so it gets a read-only copy; {way}")
             return
         message = f"{subject}, and which cannot be sent: {error}"
         if self._is_certain and not self._request.options.detach and homes.replicas(spec) != 0:

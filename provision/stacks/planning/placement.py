@@ -31,6 +31,7 @@ from provision.cluster.swarm.homes import allowed, at_home, candidates
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.plan import Plan
+from provision.stacks.planning.volumes import kept_volumes
 from provision.stacks.specs import STOPPED, binds, changes, container, is_within, overlapping, ports
 from provision.stacks.steps.data import CloseHome, CreateFolder, SetHome
 from provision.terminal import clean
@@ -178,11 +179,11 @@ class Placement:
             for home in homes
             if home.service in (spec["Name"], *self._snapshot.running, *self._chosen)
         )
-        return (
-            needs_home(spec)
-            or is_placed
-            or bool(old and (has_home(old) or overlapping(data, data_of(old))))
-        )
+        if old:
+            beside = self._copies.get(self._snapshot.last_node(old["Name"]), {})
+            is_placed |= has_home(old) or bool(overlapping(data, data_of(old)))
+            is_placed |= replicas(old) == 1 and bool(data.keys() & beside.keys())
+        return needs_home(spec) or is_placed or bool(kept_volumes(spec))
 
     def _check_replicas(self, spec: Spec, home: Home) -> None:
         if (count := replicas(spec) or 0) < 2:
@@ -209,6 +210,9 @@ class Placement:
         writers = [home for home in self._chosen.values() if overlapping(home.data, used)]
         nodes = [own.node] if own else allowed(self._layout, spec)
         leader = next((home for home in writers if home.node in nodes), None)
+        if self._is_settled_job(spec):  # Any update would run it again.
+            self._nodes[name] = []
+            return self._snapshot.running[name]
         if leader and not own and self._may_follow(spec, leader):
             spec, nodes = deepcopy(spec), [leader.node]
             texts = [*constraints(spec), constraint(leader.service)]
@@ -234,11 +238,18 @@ class Placement:
         self._nodes[name] = nodes
         return at_home(spec) if own else spec
 
+    def _is_settled_job(self, spec: Spec) -> bool:
+        """Return whether a job is unchanged, and runs or has finished."""
+        old = self._snapshot.live.get(spec["Name"])
+        if old is None or "ReplicatedJob" not in spec["Mode"] or changes(old, spec):
+            return False
+        return self._snapshot.health(spec["Name"]).is_healthy
+
     def _may_follow(self, spec: Spec, leader: Home) -> bool:
         old = self._snapshot.running.get(spec["Name"])
         is_free = not old or constraint(leader.service) in constraints(old)
-        if "ReplicatedJob" in spec["Mode"]:  # Any update runs it again.
-            return is_free or bool(changes(self._snapshot.live[spec["Name"]], spec))
+        if "ReplicatedJob" in spec["Mode"]:
+            return True
         is_there = self._snapshot.last_node(spec["Name"]) in ("", leader.node)
         return replicas(spec) in (0, 1) and (is_free or is_there or not is_carried_over(spec))
 
@@ -260,7 +271,8 @@ class Placement:
         home = self._layout.records.get(self._former(spec))
         if home is not None and self._is_current(home, data, copies):
             is_intact = self._check_home(spec, home, data, copies)
-            if home.service == name and (not is_intact or (home.token and list(home.data) == data)):
+            is_complete = home.token and list(home.data) == data and not self._is_unfinished(home)
+            if home.service == name and (is_complete or not is_intact):
                 return home
             node = home.node
         elif not (node := self._first_node(spec, data, copies, permitted)):
@@ -272,6 +284,11 @@ class Placement:
         home = Home(name, node, "", data)
         self.new_homes.append(SetHome(home, {s: wanted[s] for s in data if node in copies}))
         return home
+
+    def _is_unfinished(self, home: Home) -> bool:
+        """Return whether a deployment ended between the record of a home and its node's label."""
+        spec = self._layout.specs.get(home.service)
+        return (not spec or STOPPED in spec["Labels"]) and not self._layout.labeled(home.service)
 
     def _check_home(self, spec: Spec, home: Home, data: Sequence[str], copies: Copies) -> bool:
         """Return whether a service's present home has its data. Raises UsageError."""
@@ -291,7 +308,7 @@ class Placement:
                 f"whose data on {home.node} is lost or out of reach",
                 hint="run `provision status` to see the ways out, and rename the service afterward",
             )
-        if finding and replicas(spec):
+        if finding and replicas(spec) and not (is_intact and self._is_unfinished(home)):
             self._plan.warn(str(finding))
             self._waiting[name] = f"{finding.node} {finding.problem}: {finding.reason}"
             self.advice = self.advice or finding.advice

@@ -15,6 +15,7 @@ class Plan:
     """Steps, and what the user has to know about them.
 
     Attributes:
+        image_warnings: kept apart from the notes, because they go to standard error.
         questions: facts that the snapshot lacks. The plan is valid only without any.
         diff: the settings that change, by service.
         can_roll_back: a failure should point to the last good release.
@@ -23,6 +24,7 @@ class Plan:
     snapshot: Snapshot = field(repr=False)
     steps: list[Step] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    image_warnings: list[str] = field(default_factory=list)
     questions: set[Question] = field(default_factory=set)
     diff: dict[str, Changes] = field(default_factory=dict, repr=False)
     can_roll_back: bool = False
@@ -44,3 +46,7 @@ class Plan:
 
     def warn(self, text: str) -> None:
         self.say(f"warning: {text}")
+
+    def warn_of_image(self, text: str) -> None:
+        if text not in self.image_warnings:
+            self.image_warnings.append(text)

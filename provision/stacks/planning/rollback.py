@@ -18,7 +18,7 @@ from provision.stacks.releases import Release
 from provision.stacks.request import Request
 from provision.stacks.snapshot import Snapshot
 from provision.stacks.specs import image_of, references
-from provision.stacks.steps.history import Amend, Select
+from provision.stacks.steps.history import Select
 from provision.stacks.steps.images import NameImage
 
 
@@ -86,7 +86,7 @@ def plan_rollback(snapshot: Snapshot, request: Request, number: int | None) -> P
     surplus = [name for name in snapshot.live if name in outdated or name not in known]
     rollout = Rollout(plan, replace(request, stack=stack), Images(plan, request), surplus, known)
     steps = rollout.steps({}, is_unproven=True)
-    plan.steps += [Amend(rollout.previous_images, ()), Select(release.number, False)]
+    plan.steps.append(Select(release.number, False))
     plan.steps += [*(NameImage(*pair) for pair in builds.items()), *steps]
     plan.steps += [Select(release.number, True), objects.expiry(snapshot, stack)]
     return plan

@@ -26,9 +26,11 @@ from provision.stacks.specs import (
     image_of,
     mounts,
     ports,
+    put_mount,
     replaces_tasks,
 )
 from provision.stacks.steps import Step
+from provision.stacks.steps.history import Amend
 from provision.stacks.steps.objects import PutService, Remove, SendLogin
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts, Fail
 
@@ -60,9 +62,6 @@ class Rollout:
         request: has the wanted services, with their final images. Their Specs are changed.
         leaving: the services to remove. Renamed ones are added.
         named: services that stay as they are, and may share data with the wanted ones.
-
-    Attributes:
-        previous_images: the plain and the exact name of the images that services stop running.
     """
 
     def __init__(
@@ -82,9 +81,10 @@ class Rollout:
         orphans = [
             n for n in self._current if n not in self._specs and (n in leaving or n not in named)
         ]
-        self._renamed = writers.renames(plan.snapshot, self._specs, orphans)
+        self._renamed = writers.renames(plan.snapshot, self._specs, orphans, leaving)
         self.leaving = sorted({*leaving, *self._renamed.values()})
-        self.previous_images: dict[str, tuple[str, str]] = {}
+        self._previous: dict[str, tuple[str, str]] = {}
+        """The plain and the exact name of the images that services stop running."""
 
     def steps(self, seeds: Mapping[str, str], *, is_unproven: bool) -> list[Step]:
         """Return the steps. Raises UsageError or TaskFailed for a refusal.
@@ -108,6 +108,10 @@ class Rollout:
         steps: list[Step] = [
             *self._images.deliveries([*self._specs.values(), *self._pin_previous()])
         ]
+        moved = [(self._renamed.get(n, n), s.mount) for n, own in kept.moves.items() for s in own]
+        steps += (
+            [Amend(self._previous, (), moved)] if self._specs and (self._previous or moved) else []
+        )
         steps += [*creations, *(step for own in kept.moves.values() for step in own)]
         steps += self._settle(placement, seeds)
         for name in self._specs:
@@ -163,7 +167,7 @@ class Rollout:
         for name, old in self._snapshot.live.items() if self._specs else ():
             is_left = name in self.leaving or image_of(self._specs.get(name, old)) != image_of(old)
             if is_left and (exact := self._images.previous(old)):
-                self.previous_images[name] = image_of(old), exact
+                self._previous[name] = image_of(old), exact
                 spec = copy.deepcopy(old)
                 container(spec)["Image"] = exact
                 yield spec
@@ -194,13 +198,13 @@ class Rollout:
         old, wanted = self._current.get(name), self._specs[name]
         if not old or replicas(old) == 0 or is_job(old) or self._snapshot.health(name).is_done:
             return
-        spec, exact = copy.deepcopy(old), self.previous_images.get(name, ("", ""))[1]
+        spec, exact = copy.deepcopy(old), self._previous.get(name, ("", ""))[1]
         is_replaced = written_name(old) == written_name(wanted) and exact != image_of(wanted)
         if exact and is_replaced and "@" not in exact:
             container(spec)["Image"] = exact
         for step in kept.moves.get(name, ()):
             if (mount := mounts(wanted).get(step.target, {})).get("Source") == step.name:
-                volumes.put_mount(spec, step.target, mount)
+                put_mount(spec, step.target, mount)
         if spec != old and replaces_tasks(changes(spec, wanted)):
             if spec.get("UpdateConfig", {}).get("FailureAction") == "rollback":
                 spec["UpdateConfig"]["FailureAction"] = "pause"

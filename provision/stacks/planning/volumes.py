@@ -10,10 +10,11 @@ from itertools import count
 from provision.access import homes
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.errors import UsageError
+from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.images import Images
 from provision.stacks.planning.plan import Plan
 from provision.stacks.snapshot import AskFiles
-from provision.stacks.specs import Row, Spec, container, is_within, mounts
+from provision.stacks.specs import Row, Spec, is_within, mounts, put_mount
 from provision.stacks.steps.data import KeepVolume
 
 _SCRATCH = re.compile(r"/(var/)?(tmp|run)(/.*)?|.*/node_modules")
@@ -43,9 +44,14 @@ def _is_below_data(spec: Row, target: str) -> bool:
     ) != homes.DISPOSABLE
 
 
-def put_mount(spec: Spec, target: str, mount: Spec) -> None:
-    merged = mounts(spec) | {target: mount}
-    container(spec)["Mounts"] = sorted(merged.values(), key=lambda row: str(row["Target"]))
+def _is_abandoned(old: Row, new: Row, target: str) -> bool:
+    """Return whether an anonymous volume may hold data that a new mount, or none, leaves behind."""
+    mount = mounts(new).get(target)
+    if _SCRATCH.fullmatch(target) or (mount and is_anonymous(mount)):
+        return False
+    # Until its first update, nobody may have read the note about an image's other volumes.
+    is_unwarned = is_carried_over(old) and not is_carried_over(new) and homes.replicas(old) == 1
+    return bool(mount) or target in mounts(old) or _is_below_data(old, target) or is_unwarned
 
 
 def inherit(spec: Spec, old: Row) -> None:
@@ -86,7 +92,7 @@ class Volumes:
             old and (homes.replicas(old) == 1 or homes.has_home(old))
         )
         for target in list(self._unkept(spec, is_new=old is None)):
-            recorded = self._recorded(name, target)
+            recorded = self._recorded(name, target) or ("" if old else self._left(spec, target))
             if not (is_single or recorded):
                 self._plan.warn(
                     f"each task of service {name} starts with an empty {target}, because only a "
@@ -98,7 +104,8 @@ class Volumes:
                 **mount.get("VolumeOptions", {}),
                 "Labels": {STACK_LABEL: self._snapshot.stack},
             }
-            source = recorded or self._new_name(name, target)
+            # After an interrupted rename, any next deployment finds it under the former name.
+            source = recorded or self._new_name(former, target)
             put_mount(spec, target, {**mount, "Source": source, "VolumeOptions": options})
             self._plan.say(f"note: service {name} keeps {target} in volume {source}")
         if old:
@@ -136,6 +143,25 @@ class Volumes:
         names = (s for s in (home.data if home else ()) if s.endswith(_suffix(target)))
         return next((name for name in names if self._is_free(name, service)), "")
 
+    def _left(self, spec: Row, target: str) -> str:
+        """Return the volume that a removed service had below the same data, or name its like."""
+        snapshot, name = self._snapshot, spec["Name"]
+        left = {
+            (volume, bool(homes.data_of(spec).keys() & {*home.data}))
+            for service, home in snapshot.layout.records.items()
+            if service.startswith(f"{snapshot.stack}_") and service not in snapshot.layout.specs
+            if all(other["Name"] != service for other in self._specs)
+            if snapshot.holders(volume := self._recorded(service, target))
+        }
+        if len(own := [volume for volume, is_below in left if is_below]) == 1:
+            return own[0]
+        if others := sorted({volume for volume, _ in left} - {self._new_name(name, target)}):
+            self._plan.warn(
+                f"service {name} does not get the files that removed services had in {target}; "
+                f"to use them, mount the volume {' or '.join(others)} there"
+            )
+        return ""
+
     def _new_name(self, service: str, target: str) -> str:
         names = (f"{service}{f'-{n}' * (n > 1)}{_suffix(target)}" for n in count(1))
         return next(name for name in names if self._is_free(name, service))
@@ -152,6 +178,11 @@ class Volumes:
         snapshot, name, before = self._snapshot, old["Name"], mounts(old)
         last = snapshot.last_node(name)
         awaited = [t for t in kept_volumes(spec) if not before.get(t, {}).get("Source")]
+        awaited += [
+            target
+            for target, mount in before.items()
+            if is_anonymous(mount) and mounts(spec).get(target) != mount
+        ]
         if last and awaited and not (last in snapshot.engines and last in snapshot.copies):
             raise UsageError(
                 f"nothing was changed, because service {name} may have data in {awaited[0]} on "
@@ -175,11 +206,7 @@ class Volumes:
                     and not snapshot.holders(mount["Source"])
                 ):
                     yield KeepVolume(task.node, source, mount["Source"], labels, target)
-                elif not _SCRATCH.fullmatch(target) and (
-                    not is_anonymous(mount)
-                    if mount
-                    else target in before or _is_below_data(old, target)
-                ):
+                elif _is_abandoned(old, spec, target):
                     spare = f"{name}-{source[:8]}{_suffix(target)}"
                     self._plan.warn(
                         f"the files in {target} of service {name} stay behind in volume {spare} "

@@ -50,7 +50,13 @@ def _targets(spec: Row) -> set[tuple[str, str]]:
 
 
 def _has_same_image(first: Row, second: Row) -> bool:
-    return repository(image_of(first)) == repository(image_of(second))
+    def is_named_after(spec: Row) -> bool:  # A build without `image` has its service's name.
+        return repository(image_of(spec)).replace("_", "-") == str(spec["Name"]).lower().replace(
+            "_", "-"
+        )
+
+    is_same = repository(image_of(first)) == repository(image_of(second))
+    return is_same or (is_named_after(first) and is_named_after(second))
 
 
 def _is_shared(spec: Row) -> bool:
@@ -64,7 +70,7 @@ def _places(snapshot: Snapshot, spec: Row) -> set[str]:
 
 
 def renames(
-    snapshot: Snapshot, specs: Mapping[str, Row], orphans: Collection[str]
+    snapshot: Snapshot, specs: Mapping[str, Row], orphans: Collection[str], leaving: Collection[str]
 ) -> dict[str, str]:
     """Return the former name of each new service that continues one which the files lack.
 
@@ -75,7 +81,9 @@ def renames(
     def likeness(new: Row, old: Row) -> tuple[int, ...]:
         same, is_twin = _targets(new) & _targets(old), _has_same_image(new, old)
         named = sum(bool(source) for _, source in same)
-        if not (named or (is_twin and (same or written(new) & written(old)))):
+        # Another program on the same data may be a companion from another file, such as a backup.
+        is_ending = old["Name"] in leaving or homes.replicas(old) == 0
+        if not ((named and is_ending) or (is_twin and (same or written(new) & written(old)))):
             return ()
         return named, is_twin, len(same), -len(changes(old, new))
 

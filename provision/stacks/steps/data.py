@@ -19,6 +19,7 @@ from provision.cluster.swarm.homes import marked, record, set_labels
 from provision.errors import TaskFailed
 from provision.stacks.mounted_files import SKIPPED
 from provision.stacks.nodes import Nodes
+from provision.stacks.specs import Spec
 from provision.stacks.steps import Step
 from provision.waiting import attempts
 
@@ -76,6 +77,11 @@ class KeepVolume(Step):
     name: str
     labels: Mapping[str, str]
     target: str
+
+    @property
+    def mount(self) -> Spec:
+        options = {"VolumeOptions": {"Labels": dict(self.labels)}}
+        return {"Type": "volume", "Source": self.name, "Target": self.target, **options}
 
     def describe(self) -> str:
         return f"Kept the files in {self.target} as volume {self.name} on {self.node}"

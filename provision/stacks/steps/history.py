@@ -10,7 +10,7 @@ from provision.agent.docker.convergence import STABLE_SECONDS
 from provision.errors import TaskFailed
 from provision.stacks.nodes import Nodes
 from provision.stacks.releases import History
-from provision.stacks.specs import Row
+from provision.stacks.specs import Row, Spec
 from provision.stacks.steps import Step
 from provision.stacks.steps.objects import Remove
 from provision.stacks.steps.waiting import AwaitHealth, AwaitPorts
@@ -44,13 +44,15 @@ class Amend(_Bookkeeping):
     Parameters:
         images: the exact names of what ran under plain ones, by service.
         jobs: the services of the current release that have finished.
+        volumes: services, each with the mount that gets the files of an anonymous volume.
     """
 
     images: Mapping[str, tuple[str, str]]
     jobs: Collection[str]
+    volumes: Sequence[tuple[str, Spec]] = ()
 
     def run(self, nodes: Nodes) -> None:
-        History(nodes.manager, nodes.stack).amend(self.images, self.jobs)
+        History(nodes.manager, nodes.stack).amend(self.images, self.jobs, self.volumes)
 
 
 @dataclass(frozen=True)

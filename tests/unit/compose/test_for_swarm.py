@@ -87,7 +87,8 @@ def test_a_setting_that_was_always_accepted_is_ignored_with_a_warning(setting, r
     text, warnings = "services: {b: {image: b}, a: {image: a, MORE}}", []
     stack = read({"compose.yaml": text.replace("MORE", setting)}, warnings.append).stack
     plain = read({"compose.yaml": text.replace("MORE", "")}).stack
-    assert (stack.services, stack.dependencies) == (plain.services, {})
+    assert stack.services == plain.services
+    assert set(stack.dependencies.get("st_a", {}).values()) <= {"started"}
     (warning,) = warnings
     assert reason in warning and "compose.yaml:1" in warning
 

@@ -13,6 +13,7 @@ import json
 import pkgutil
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 import threading
@@ -42,7 +43,7 @@ from provision.errors import MachineError, Unreachable
 from provision.machines.store import ClusterStore
 from provision.runner.events import HostFinished
 from provision.transport.session import Reply
-from tests.unit.safeguards.machines import Driver
+from tests.unit.safeguards.machines import Driver, digest_of
 from tests.unit.safeguards.swarm import Swarm, refusal
 
 DB = {"image": "db:1", "volumes": ["data:/data"]}
@@ -63,6 +64,9 @@ class Lab:
         written: all rows that containers have written, by volume.
         starts: the service of each task that has started.
         accidents: the tasks that started with other data than was written, or stopped unprepared.
+        overlaps: the pairs of containers that could write to the same files at once.
+        registry: the contents that each tag has had, the current one last.
+        logins: the login that each service was sent last.
         events: a line for each request to a machine.
         failing_checks: the names of the health checks that fail.
         outdated: the names of the nodes whose Docker needs a restart after `up`.
@@ -71,11 +75,18 @@ class Lab:
 
     def __init__(self, folder, tools, monkeypatch):
         self.folder, self.tools, self.store = folder, tools, ClusterStore(folder / "state", "lab")
+        self.reset()
+        self._replace_outside(monkeypatch.setattr)
+
+    def reset(self):
+        """Forget the cluster and its machines."""
+        for name in ("state", "machines"):
+            shutil.rmtree(self.folder / name, ignore_errors=True)
         self.machines, self.written, self.now = {}, defaultdict(set), 1.0
         self.starts, self.accidents, self.events, self.failing_checks = [], [], [], []
         self.is_busy, self.outdated, self.consul = False, [], b"snapshot of the first state"
+        self.overlaps, self.registry, self.logins = [], defaultdict(list), {}
         self._hooks, self._lock, self._current, self._stdin = {}, threading.RLock(), None, None
-        self._replace_outside(monkeypatch.setattr)
 
     def __getitem__(self, number):
         return self.machines[f"lab-node-{number}"]
@@ -137,7 +148,7 @@ class Lab:
         sources = [
             text.partition(":")[0] for s in services.values() for text in s.get("volumes", ())
         ]
-        volumes = {source: {"name": source} for source in sources if source[0] != "/"}
+        volumes = {source: {"name": source} for source in sources if source[0] not in "./"}
         Path("compose.yaml").write_text(
             json.dumps({"services": services, "volumes": volumes, **dict(top)})
         )
@@ -162,6 +173,16 @@ class Lab:
         )
         self.sleep(0)
         self.write()
+
+    def published(self, name):
+        """Return the content of an image in the registry, or None."""
+        contents = {digest_of(c): c for own in self.registry.values() for c in own}
+        return contents.get(name.partition("@")[2]) or self.registry.get(name, [None])[-1]
+
+    def push(self, name, content):
+        for machine in self.machines.values():
+            machine.images[name] = content
+            machine.untagged.append(content)
 
     def running(self, service=None):
         containers = [c for m in list(self.machines.values()) for c in m.containers.values()]
@@ -219,6 +240,8 @@ class Lab:
             raise error
 
         def subprocess_run(command, **options):
+            if command[0] == "sync":
+                return self.happen(f"{self._current.name} ran sync")
             stdin = {} if "input" in options else {"stdin": self._stdin}
             result = subprocess.run(command, **options | stdin | self._current.process_options)
             self.happen(f"{self._current.name} ran {command[0]}")
@@ -232,6 +255,8 @@ class Lab:
 
         def fetch(engine, method, path, query=None, body=None, headers=None):
             machine = self.machines.get(engine.host, self._current)
+            if path.startswith("/services/") and (login := (headers or {}).get("X-Registry-Auth")):
+                self.logins[body["Name"]] = json.loads(base64.urlsafe_b64decode(login))
             return "json", self._request(machine, method, path + query_string(query), body).encode()
 
         def open_file(path, *arguments, **options):
@@ -246,6 +271,7 @@ class Lab:
             {name: Driver(self, name) for name in ("fake", "static", "docker")},
         )
         patch("socket.socket.connect", lambda *_: pytest.fail("a connection left the simulation"))
+        patch("os.chown", lambda *_: None)
         patch("os.fsync", lambda descriptor: None)
         patch(data, "open", open_file, raising=False)
         replacements = {
@@ -375,6 +401,9 @@ class Lab:
                 }
             case "probe", {"function": "data", "arguments": ["existing", [paths]]}:
                 return {"answer": [path for path in paths if machine.path(path).exists()]}
+            case "probe", {"function": "data", "arguments": ["rename_volume", [old, new, labels]]}:
+                with machine.following(old, new):
+                    return {"answer": data.rename_volume(old, new, labels)}
             case "probe", {"function": "data" | "restart" as name, "arguments": [step, arguments]}:
                 return {"answer": (data if name == "data" else restart).STEPS[step](*arguments)}
             case "shell" | "command", _:

@@ -5,10 +5,13 @@ from __future__ import annotations
 import hashlib
 import math
 import re
+import secrets
 import shutil
 import subprocess
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 
+from provision.agent.data import STACK_FOLDERS
 from provision.cluster.swarm.state import parse_identity
 from provision.machines import driver
 from tests.unit.cluster.swarm.test_backup import certificate
@@ -51,6 +54,9 @@ class Container:
     is_running: bool = True
     stop_seconds: float = 5
     stops_at: float = math.inf
+    environment: dict = field(default_factory=dict)
+    moved: dict = field(default_factory=dict)
+    """The volumes that have got the folders of its own, which it goes on writing to."""
 
     @property
     def service(self):
@@ -58,7 +64,13 @@ class Container:
 
     @property
     def sources(self):
-        return [mount["Source"] for mount in self.mounts if not mount.get("ReadOnly")]
+        sources = (mount["Source"] for mount in self.mounts if not mount.get("ReadOnly"))
+        return [self.moved.get(source, source) for source in sources]
+
+    def folder(self, target):
+        """Return the folder on the machine that it has mounted at a target."""
+        (source,) = (mount["Source"] for mount in self.mounts if mount["Target"] == target)
+        return self.machine.path(self.moved.get(source, source))
 
     @property
     def state(self):
@@ -82,6 +94,7 @@ class Container:
         mounts = [
             {
                 **mount,
+                "Destination": mount.get("Target", "/data"),
                 "RW": not mount.get("ReadOnly"),
                 "Name": mount["Source"] if mount["Type"] == "volume" else "",
             }
@@ -92,6 +105,7 @@ class Container:
             "Name": f"/{self.name}",
             "Names": [f"/{self.name}"],
             "Image": self.image,
+            "ImageID": _image_id(self.build),
         }
         return names | {
             "State": self.state,
@@ -103,7 +117,10 @@ class Container:
 
 
 class Machine:
-    """A node. ``answers`` tells whether SSH works, and ``images`` maps tags to contents."""
+    """A node. ``answers`` tells whether SSH works, and ``images`` maps names to contents.
+
+    The words of a content that begin with a slash are the image's ``VOLUME``s.
+    """
 
     def __init__(self, lab, name, index):
         self.lab, self.name, self.index, self.address = lab, name, index, f"127.0.0.{index}"
@@ -111,6 +128,7 @@ class Machine:
         self.is_on = self.answers = True
         self.swarm, self.node_id = None, ""
         self.containers, self.images, self.untagged, self.volume_options = {}, {}, [], {}
+        self.digests, self.store = {}, "overlay2"
         self.write("proc/mounts", "disk / ext4\n")
         for folder in ("run", "var/lib/docker/volumes"):
             (self.root / folder).mkdir(parents=True)
@@ -136,6 +154,18 @@ class Machine:
 
     def renamed_rows(self, source):
         return {file.name for file in self.path(source).parent.glob("**/*.provision-before-*/*")}
+
+    @contextmanager
+    def following(self, old, new):
+        """Let containers keep the folder of a volume if the block gives it to another one."""
+        inode = self.path(old).stat().st_ino
+        try:
+            yield
+        finally:
+            if self.path(new).exists() and self.path(new).stat().st_ino == inode:
+                self.lab.written[new] |= self.lab.written[old]
+                for container in self.containers.values():
+                    container.moved[old] = new
 
     def lose(self, volume):
         """Delete a volume, as `docker volume prune` does while its service is down."""
@@ -188,15 +218,23 @@ class Machine:
         labels = {f"com.docker.swarm.{key}": text for key, text in labels.items()} | (
             settings.get("Labels") or {}
         )
-        container = Container(
-            self,
-            name,
-            settings.get("Mounts") or [],
-            settings["Image"],
-            labels,
-            self.images.get(settings["Image"], ""),
-        )
+        build = self.pull(settings["Image"])
+        mounts = {path: {"Type": "volume", "Target": path} for path in _volumes(build)}
+        mounts |= {mount["Target"]: mount for mount in settings.get("Mounts") or ()}
+        mounts = [
+            {**m, "Source": m.get("Source") or secrets.token_hex(32)}
+            for m in mounts.values()
+            if m["Type"] != "tmpfs"
+        ]
+        container = Container(self, name, mounts, settings["Image"], labels, build)
+        container.environment = dict(text.partition("=")[::2] for text in settings.get("Env", ()))
         for source in container.sources:
+            assert self.path(source).exists() or not source.startswith(STACK_FOLDERS), source
+            self.lab.overlaps += [
+                (other.name, name)
+                for other in self.containers.values()
+                if other.is_running and source in other.sources
+            ]
             self.path(source).mkdir(parents=True, exist_ok=True)
             if self.rows(source) != self.lab.written[source]:
                 self.lab.accidents.append(f"{name} started with other data on {self.name}")
@@ -205,6 +243,21 @@ class Machine:
         self.containers[task["ID"]] = container
         self.lab.starts.append(container.service)
         return container
+
+    def pull(self, name):
+        """Return the content of an image, after asking its registry as each task does."""
+        if content := self.lab.published(name):
+            self.images[name] = content
+            self.digests[content] = f"{re.split('[:@]', name)[0]}@{digest_of(content)}"
+            self.untagged.append(content)
+        return self.images.get(name, "")
+
+    def remove_task(self, identity):
+        """Remove an ended container with its anonymous volumes."""
+        if (container := self.containers.get(identity)) and not container.is_running:
+            for mount in self.containers.pop(identity).mounts:
+                if re.fullmatch("[0-9a-f]{64}", mount["Source"]):
+                    shutil.rmtree(self.path(mount["Source"]).parent)
 
     def shell(self, command, stdin=b""):
         """Run a command that works on this machine's own files. Other commands just succeed."""
@@ -269,6 +322,7 @@ class Machine:
                 return {
                     "Name": self.name,
                     "Swarm": swarm,
+                    "DriverStatus": [["driver-type", self.store]],
                     "ServerVersion": "26.1.5",
                     "DockerRootDir": f"{self.root}/var/lib/docker",
                 }
@@ -312,6 +366,16 @@ class Machine:
                 self.containers[name].is_running = True
             case ["containers", name] if method == "DELETE":
                 del self.containers[name]
+            case _:
+                return self._answer_about_images(method, parts, query)
+        return {}
+
+    def _answer_about_images(self, method, parts, query):
+        match parts:
+            case ["distribution", name, "json"] if content := self.lab.published(name):
+                return {"Descriptor": {"digest": digest_of(content)}}
+            case ["images", "create"]:
+                self.pull(f"{query['fromImage']}:{query['tag']}".replace(":sha256", "@sha256"))
             case ["images", "json"]:
                 return [self.image(tag) for tag in self.images]
             case ["images", name, "json"] if image := self.image(name):
@@ -336,14 +400,25 @@ class Machine:
 
     def image(self, name):
         for tag, content in [*self.images.items(), *(("", build) for build in self.untagged)]:
-            if name in (tag, identity := _image_id(content)):
+            digest = self.digests.get(content)
+            if name in (tag, identity := _image_id(content)) or re.sub(":.*@", "@", name) == digest:
                 return {
                     "Id": identity,
                     "RepoTags": [tag],
+                    "RepoDigests": [digest] if digest else [],
+                    "Config": {"Volumes": dict.fromkeys(_volumes(content)), "Cmd": [content]},
                     "Size": 1,
                     "RootFS": {"Layers": [content]},
                 }
         return None
+
+
+def _volumes(content):
+    return [word for word in content.split() if word.startswith("/")]
+
+
+def digest_of(content):
+    return _image_id(f"manifest of {content}")
 
 
 def _image_id(content):

@@ -17,7 +17,10 @@ def refusal(status, reason):
 
 
 class Swarm:
-    """The image ``broken`` never starts, and the image ``job`` completes at once."""
+    """The image ``broken`` never starts, and the image ``job`` completes at once.
+
+    A task with the variable BROKEN fails, so that its update is paused or rolled back.
+    """
 
     def __init__(self, machines, saved=None):
         self.machines, self.spec = machines, {}
@@ -72,6 +75,7 @@ class Swarm:
             if query["version"] != row["Version"]["Index"]:
                 raise refusal(500, "update out of sequence")
             row.update(PreviousSpec=row["Spec"], Spec=body, Version={"Index": query["version"] + 1})
+            row.pop("UpdateStatus", None)
         return row
 
     def _matches(self, row, key, values):
@@ -97,8 +101,9 @@ class Swarm:
             node["ManagerStatus"] = (
                 node["ManagerStatus"] | status if node["Spec"]["Role"] == "manager" else {}
             )
-        for task in self.rows["tasks"].values():
-            if task["Status"]["State"] in ("shutdown", "complete"):
+        for task in list(self.rows["tasks"].values()):
+            if task["Status"]["State"] in ("shutdown", "complete", "failed"):
+                self._reap(task, members)
                 continue
             machine, service = (
                 members.get(task.get("NodeID")),
@@ -116,8 +121,9 @@ class Swarm:
                     container.signal()
                 else:
                     task["Status"]["State"] = "shutdown"
+                    self._reap(task, members)
         for service in self.rows["services"].values():
-            count = service["Spec"]["Mode"]["Replicated"]["Replicas"]
+            count = _count(service["Spec"])
             states = [
                 self._fill(service, slot + 1, members)["Status"]["State"] for slot in range(count)
             ]
@@ -125,6 +131,13 @@ class Swarm:
                 "DesiredTasks": count,
                 "RunningTasks": states.count("running"),
             }
+
+    def _reap(self, task, members):
+        """Remove what is left of an ended task, except the last few of a service."""
+        if machine := members.get(task.get("NodeID")):
+            own = [t for t in self.rows["tasks"].values() if t["ServiceID"] == task["ServiceID"]]
+            if task["ServiceID"] not in self.rows["services"] or task in own[:-5]:
+                machine.remove_task(self.rows["tasks"].pop(task["ID"])["ID"])
 
     def _nodes(self, service, *availabilities):
         placement = service["Spec"]["TaskTemplate"].get("Placement") or {}
@@ -145,7 +158,9 @@ class Swarm:
             if (t["ServiceID"], t["Slot"]) == (service["ID"], slot)
         ]
         is_done = (
-            tasks and tasks[-1]["Status"]["State"] == "complete" and _is_current(tasks[-1], spec)
+            tasks
+            and tasks[-1]["Status"]["State"] in ("complete", "failed")
+            and _is_current(tasks[-1], spec)
         )
         if not (is_done or any(task["DesiredState"] == "running" for task in tasks)):
             fields = {"ServiceID": service["ID"], "Slot": slot, "DesiredState": "running"}
@@ -169,11 +184,29 @@ class Swarm:
             if "job" in image:
                 container.stop()
                 task["Status"]["State"], task["DesiredState"] = "complete", "shutdown"
+            elif "BROKEN" in container.environment:
+                container.is_running = False
+                task["Status"]["State"], task["DesiredState"] = "failed", "shutdown"
+                service["UpdateStatus"] = {"State": "paused"}
+                if (spec.get("UpdateConfig") or {}).get("FailureAction") == "rollback":
+                    service["Spec"] = service.pop("PreviousSpec", spec)
+                    service["UpdateStatus"] = {"State": "rollback_completed"}
         return task
 
 
+def _count(spec):
+    return spec["Mode"].get("Replicated", {}).get("Replicas", 1)
+
+
 def _is_current(task, spec):
-    return task["Slot"] <= spec["Mode"]["Replicated"]["Replicas"] and all(
+    return task["Slot"] <= _count(spec) and all(
         (task["Spec"].get(key) or 0) == (spec["TaskTemplate"].get(key) or 0)
-        for key in ("ContainerSpec", "ForceUpdate")
+        for key in (
+            "ContainerSpec",
+            "ForceUpdate",
+            "LogDriver",
+            "Networks",
+            "Resources",
+            "RestartPolicy",
+        )
     )

@@ -148,7 +148,7 @@ def test_an_unusable_backup_stops_no_service(shop, repository, monkeypatch):
     shop.refuse(RESTORE, "damaged", 1)
     shop.deploy(db=DB | {"volumes": ["other:/data"]})
     shop.refuse(RESTORE, "needs other")
-    shop.deploy(db=DB | {"deploy": {"replicas": 2}})
+    shop.deploy(db=DB | {"deploy": {"replicas": 2, "labels": {"provision.data": "disposable"}}})
     shop.refuse(RESTORE, "no longer is a single replica")
     monkeypatch.setattr("provision.cluster.backups.contents.FORMAT", 0)
     shop.refuse(RESTORE, "later version", 4)

@@ -44,7 +44,7 @@ def test_the_user_chooses_between_different_copies(lab):
     lab.run("cluster home shop_db --node 3")
     lab.deploy(db=DB)
     assert lab[1].entry["Labels"] == {}
-    lab.deploy("other", db=DB)
+    lab.deploy("other", db=DB | {"labels": {"provision.data": "shared"}})
     assert (lab.place("shop_db"), lab.place("other_db")) == (3, 3)
 
 

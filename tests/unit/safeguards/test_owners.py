@@ -16,6 +16,7 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.swarm import autolock
 from provision.cluster.up import up
 from provision.errors import UsageError
+from tests.unit.safeguards.lab import DB
 from tests.unit.safeguards.machines import Driver
 
 CHANGES = ("node remove 3 --yes", "node replace 3 --yes", "cluster home a_b --node 1", "bootstrap")
@@ -162,3 +163,14 @@ def test_another_project_deletes_neither_backups_nor_nodes(lab, repository, monk
         pytest.raises(UsageError, match="belongs to the project"),
     ):
         up(lab.store.root, "lab", {"nodes": 2}, driver=None, consent=Consent(yes=True))
+
+
+def test_another_project_removes_no_service_of_a_stack(shop, monkeypatch):
+    other = OtherProject(shop.store, shop.folder, is_apart=True)
+    monkeypatch.setattr(OtherProject, "of", lambda store: other)
+    shop.refuse(shop.compose(renamed=DB), "belongs to the project")
+    line = shop.compose(web={"image": "web:1"})
+    for options in ("--prune", "--prune --check"):
+        shop.refuse(f"{line} {options}", "belongs to the project")
+    shop.run(line)
+    shop.refuse("deploy rollback shop", "belongs to the project")

@@ -21,9 +21,7 @@ def images(lab):
 
 def push(lab, build, stack="shop"):
     """Deploy a new build of web:1, and return the tag that runs."""
-    for machine in lab.machines.values():
-        machine.images["web:1"] = build
-        machine.untagged.append(build)
+    lab.push("web:1", build)
     lab.deploy(stack, web=WEB)
     return images(lab)[f"{stack}_web"]
 

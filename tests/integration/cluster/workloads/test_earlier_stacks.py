@@ -9,7 +9,7 @@ from provision.agent.docker.convergence import Watch
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
-from provision.stacks import stacks
+from provision.old_names import stacks
 from provision.stacks.planning.carry_over import is_carried_over
 from tests.contract import deployed
 from tests.integration.cluster.existing.servers import created_cluster

@@ -198,7 +198,7 @@ def test_a_second_deployment_is_refused_while_the_first_one_runs(app):
 def test_all_missing_mounts_are_named_before_anything_is_created(app):
     (app.lab.folder / "data").mkdir()
     file = app.lab.folder / "compose.yaml"
-    mounts = '"./data:/a", "./none:/b", "/srv/none:/c", "/etc/hostname:/d:ro"'
+    mounts = '"./data:/a", "./none:/b:ro", "./app.conf:/e", "/srv/none:/c", "/etc/hostname:/d:ro"'
     file.write_text(file.read_text().replace('"./site:/site:ro"', mounts))
     output = app.run("stack", expect=4)
     assert output.count("which no node has") == 3

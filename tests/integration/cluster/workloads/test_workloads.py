@@ -30,6 +30,7 @@ from .hammer import Hammer, get
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.scenario, pytest.mark.timeout(900)]
 
+BUILD = r"-[0-9a-f]{12}\b"
 STACK = """
 version: "3.8"
 services:
@@ -63,10 +64,10 @@ def docker(lab: CommandLine, *arguments: str, expect: int = 0) -> str:
 
 
 def services(lab: CommandLine) -> dict[str, tuple[str, str]]:
-    """Return the image and the replicas, such as "2/3", of each service."""
+    """Return the image without its build, and the replicas, such as "2/3", of each service."""
     lines = docker(lab, "service", "ls", "--format", "{{.Name}} {{.Image}} {{.Replicas}}")
     rows = [line.split(maxsplit=2) for line in lines.splitlines()]
-    return {name: (image, replicas) for name, image, replicas in rows}
+    return {name: (re.sub(BUILD, "", image), replicas) for name, image, replicas in rows}
 
 
 def environment(lab: CommandLine, service: str) -> list[str]:
@@ -148,7 +149,7 @@ def test_deploy_lists_missing_external_objects_with_the_commands_to_create_them(
 
 def test_deploy_stops_waiting_if_no_task_can_start(lab: CommandLine, files: Path) -> None:
     file = files / "lost.yml"
-    file.write_text("services: {a: {image: 'lost:1', deploy: {replicas: 3}}}\n")
+    file.write_text("services: {a: {image: '127.0.0.1:9/lost:1', deploy: {replicas: 3}}}\n")
     started = time.monotonic()
     failed = lab.run("deploy", "stack", "-c", str(file), "lost", expect=2)
     assert "no task of service lost_a can start: " in failed.stderr
@@ -171,7 +172,7 @@ def test_a_failed_update_is_rolled_back_and_explained(lab: CommandLine, files: P
     failed = lab.run("deploy", "stack", "-c", str(files / "broken.yml"), "shop", expect=2)
     assert "rollback_completed" in failed.stderr
     assert "shop:none" in failed.stderr and "image push IMAGE" in failed.stderr
-    assert "rolled back to its previous version (shop:1)" in failed.stderr
+    assert "rolled back to its previous version (shop:1)" in re.sub(BUILD, "", failed.stderr)
     # The swarm may report a completed rollback before its tasks run.
     assert eventually(lambda: services(lab)["shop_web"] == ("shop:1", "2/2"))
 
@@ -321,13 +322,14 @@ def test_an_image_pushed_under_the_same_tag_is_deployed_and_rolled_back(
         lab.run("image", "push", archive, *options)
 
     push("one")
-    lab.run(*deploy)
-    assert services(lab)["pushed_web"][0] == "pushed:1"
+    lab.run(*deploy, "--resolve-image", "never")
+    image = ("service", "ls", "--filter", "name=pushed_web", "--format", "{{.Image}}")
+    assert docker(lab, *image) == "pushed:1\n"
     push("two", "--nodes", lab.node(1))
     assert "do not all have the same pushed:1" in lab.run(*deploy, "--exit-on-change").stderr
     push("two")
     lab.run(*deploy, "--check", "--exit-on-change", expect=3)
-    assert services(lab)["pushed_web"][0] == "pushed:1"
+    assert docker(lab, *image) == "pushed:1\n"
     lab.run(*deploy)
     assert serves(lab, "two")
     lab.run(*deploy, "--exit-on-change")
@@ -391,7 +393,9 @@ def test_the_commands_of_the_first_release_keep_their_output(lab: CommandLine, f
     (details,) = json.loads(old("service inspect old_a"))
     assert not details["Spec"]["TaskTemplate"]["ContainerSpec"].get("Env")
     assert old("service scale old_a=1").startswith("old_a: from 0 to 1 tasks\n")
-    assert [line.split() for line in old("deploy services old").splitlines()] == [
+    assert [
+        line.split() for line in re.sub(BUILD, "", old("deploy services old")).splitlines()
+    ] == [
         ["ID", "NAME", "MODE", "REPLICAS", "IMAGE", "PORTS"],
         [details["ID"][:12], "old_a", "replicated", "1/1", "provision/probe:1"],
     ]
