@@ -12,6 +12,7 @@ LOCK := $(VENV)/bin/uv pip compile pyproject.toml --group build --upgrade --quie
 FAST_TESTS := $(addprefix tests/unit/,access api cli cluster compose inventory playbook report stacks templating verify)
 DATA_TESTS := cluster/test_data.py cluster/existing/test_carried_volumes.py faults/test_fatal_update.py \
 	cluster/workloads/test_releases.py cluster/workloads/test_walkthrough.py \
+	cluster/workloads/test_edits.py::test_edits_on_one_node_lose_no_row_and_add_no_writer \
 	cluster/test_upgrade.py::test_a_cluster_backup_comes_back_with_its_homes_and_releases
 CLUSTER := swarm
 # Tests also wait, so more workers than CPUs can run.
@@ -55,7 +56,7 @@ down: ## Remove the cluster of `make demo`
 test: test-prerequisites ## Run the linters, and all tests but the slow ones
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
 	$(PYTEST_ON_NODES) -m "not long" --progress=reports/test.json --again=$(AGAIN) \
-		tests/integration tests/compat tests/differential tests/contract tests/unit
+		tests/integration tests/edits tests/compat tests/differential tests/contract tests/unit
 
 test-data: node-image ## Run the slow tests that protect data; CI runs them after `make test`
 	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS))
@@ -84,7 +85,7 @@ test-fast: $(VENV)/.installed ## Run the fastest checks and unit tests
 	$(PYTHON) -m pytest $(FAST_TESTS) --hypothesis-profile fast -n $(WORKERS) -q
 
 unit: $(VENV)/.installed ## Run the tests that need no nodes
-	$(PYTHON) -m pytest tests/unit tests/compat tests/differential tests/contract -m "not long" -n $(WORKERS) -q
+	$(PYTHON) -m pytest tests/edits tests/unit tests/compat tests/differential tests/contract -m "not long" -n $(WORKERS) -q
 
 compat: test-prerequisites ## Compare provision and the recorded results with ansible-playbook
 	$(WITH_ENGINE) $(PYTHON) -m pytest tests/compat tests/integration/compat -n $(WORKERS) -q --ansible=verify

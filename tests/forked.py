@@ -26,6 +26,8 @@ _CONTEXT.set_forkserver_preload(
         *(f"provision.cli.{name}" for name in ("play", "up", "bootstrap", "verify", "status")),
         *(f"provision.cluster.{name}" for name in ("up", "commands.bootstrap", "commands.verify")),
         "provision.machines.docker.driver",
+        "provision.stacks.commands",
+        "provision.stacks.project",
         "provision.transport.ssh",
         "provision.verify.run",
         "cryptography.x509",

@@ -1,0 +1,70 @@
+"""Values for each setting of a service. ``$PORT`` stands for a port of the service's own."""
+
+from provision.compose.service import IGNORED_KEYS
+
+# fmt: off
+SETTINGS = {
+    **{key: ["ignored"] for key in IGNORED_KEYS if key != "depends_on"},
+    "cap_add": [["CHOWN"], ["KILL", "FOWNER"]],
+    "cap_drop": [["NET_RAW"], ["MKNOD", "SYS_CHROOT"]],
+    "command": ["sh /writer one", ["sh", "/writer", "two"]],
+    "configs": [["text"], [{"source": "text", "target": "/etc/text", "mode": 0o440}]],
+    "container_name": ["front-$PORT", "back-$PORT"],
+    "cpu_quota": [50000],
+    "cpu_shares": [512],
+    "cpus": [0.5, 0.7],
+    "cpuset": ["0"],
+    "deploy.endpoint_mode": ["dnsrr"],
+    "deploy.labels": [{"tier": "a"}, ["tier="]],
+    "deploy.mode": ["replicated", "global"],
+    "deploy.placement": [
+        {"constraints": ["node.role==manager"]}, {"constraints": ["node.hostname!=none"]},
+        {"preferences": [{"spread": "node.labels.zone"}]}, {"max_replicas_per_node": 2},
+    ],
+    "deploy.resources": [{"limits": {"memory": "64M"}}, {"reservations": {"memory": "8M"}}],
+    "deploy.restart_policy": [{"delay": "1s"}, {"condition": "on-failure", "max_attempts": 3}],
+    "deploy.rollback_config": [{"order": "start-first"}, {"parallelism": 0}],
+    "deploy.update_config": [
+        {"order": "start-first"}, {"failure_action": "rollback"}, {"parallelism": 0},
+    ],
+    "dns": ["127.0.0.1", ["127.0.0.2", "127.0.0.1"]],
+    "dns_opt": [["ndots:1"]],
+    "dns_search": ["a.test", ["b.test", "a.test"]],
+    "entrypoint": [[], "sh /writer"],
+    "env_file": ["app.env", [{"path": "none.env", "required": False}]],
+    "environment.LEVEL": ["debug", "", 3],
+    "expose": [[80]],
+    "extends": [{"file": "base.yaml", "service": "base"}],
+    "extra_hosts": [["a.test:127.0.0.1"], {"b.test": "127.0.0.2"}],
+    "group_add": [["7"], [8, 9]],
+    "healthcheck": [{"test": "true", "interval": "2s"}, {"disable": True}],
+    "hostname": ["host", "{{.Node.Hostname}}"],
+    "init": [True, False],
+    "labels": [{"a": "1"}, ["b"]],
+    "logging": [{"driver": "none"}, {"driver": "json-file", "options": {"max-size": "1m"}}],
+    "mem_limit": ["64m"],
+    "memswap_limit": ["64m"],
+    "networks": [["back"], {"default": {"aliases": ["alias"]}, "back": None}],
+    "oom_score_adj": [500],
+    "pids_limit": [100],
+    "ports": [["127.0.0.1:$PORT:80"], [{"target": 80, "mode": "host"}], ["$PORT:80"]],
+    "profiles": [["on"]],
+    "read_only": [True, False],
+    "restart": ["always", "on-failure", "no"],
+    "secrets": [["key"], [{"source": "key", "target": "other"}]],
+    "shm_size": ["8m", "16m"],
+    "stdin_open": [True],
+    "stop_grace_period": ["8s", "30s"],
+    "stop_signal": ["SIGHUP", "SIGKILL"],
+    "sysctls": [{"net.core.somaxconn": 256}],
+    "tmpfs": ["/scratch", ["/scratch:size=1m"]],
+    "tty": [True],
+    "ulimits": [{"nofile": 512}, {"nofile": {"soft": 256, "hard": 512}}],
+    "user": ["0", "0:7"],
+    "volumes": [["./site:/site:ro"], ["./site/page:/page"], ["/tmp"], ["./logs-$PORT:/logs"]],
+    "working_dir": ["/", "/bin"],
+}
+# fmt: on
+
+OWN_EDITS = ("depends_on", "deploy.replicas", "image")
+"""The settings that ``Story`` changes with methods."""
