@@ -46,6 +46,9 @@ SECTIONS = {
         "DOCKER_HOST DOCKER_CONTEXT": "Docker Engine that runs container nodes, as for `docker`.",
         "DOCKER_TLS_VERIFY DOCKER_CERT_PATH": "TLS for `DOCKER_HOST`, and the folder of its files.",
         "DOCKER_CONFIG": "Replaces `~/.docker`, which has contexts and logins of registries.",
+        "DOCKER_BUILDKIT": "With 0, `deploy stack --build` uses the classic builder where it can.",
+        "COMPOSE_FILE COMPOSE_ENV_FILES COMPOSE_DISABLE_ENV_FILE": "Choose the "
+        "[files of a stack](compose.md#files-and-variables).",
         "DOCKER_MACHINE_NAME": "Set by `provision env`. While it is set, `DOCKER_HOST` and "
         "`DOCKER_CONTEXT` are ignored for new nodes, so that none is created inside a node.",
         "VAGRANT_SERVER_URL": "Catalog of boxes. With it, `--image` can name a box that Vagrant "
