@@ -189,6 +189,8 @@ class Story:
         must_warn &= service.storage != "nested"  # The inner volume stays, as with Compose.
         was_anonymous = service.storage == "anonymous"
         service.storage, service.store = ("named", "folder")[choice % 2], f"d{next(self.numbers)}"
+        if was_anonymous and service.storage == "named" and self.foreign:
+            self.releases.clear()  # The rows may move to a volume that their files do not name.
         output = self._deploy()
         if must_warn and output:
             assert re.search("stays? behind" + "|Kept the files" * was_anonymous, output)
