@@ -36,7 +36,7 @@ def test_edits_on_three_nodes_lose_no_row_and_add_no_writer(tmp_path, store):
             lab.on(node, f"sudo sed -i {edit} /etc/docker/daemon.json")
             lab.on(node, "sudo systemctl restart docker")
         eventually(lambda: lab.on(1, "sudo docker node ls", check=False).count("Ready") == 3)
+        assert ("containerd.snapshotter" in lab.on(3, "sudo docker info")) == is_containerd
         counts = tell_all(lab, generated(EDITS // 10, 10, 2 * SEED + is_containerd), tmp_path)
         print(counts)
         assert (counts["edits"], counts["rows"] > 0) == (EDITS, True)
-        assert ("containerd.snapshotter" in lab.on(3, "sudo docker info")) == is_containerd
