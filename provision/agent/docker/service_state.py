@@ -1,6 +1,6 @@
 """Decide from a service and its tasks whether it is healthy.
 
-The monitoring role installs this file alone on nodes, so it imports nothing from provision.
+The monitoring role has an exact copy of this file, so it imports nothing from provision.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
 """One function judges recorded task histories, and the monitoring role uses the same code."""
 
+import filecmp
 import runpy
 import sys
 
@@ -97,7 +98,7 @@ def test_a_periodic_service_is_healthy_in_a_swarm_that_keeps_no_ended_tasks():
 )
 def test_the_metric_counts_the_same_missing_replicas(name, missing, monkeypatch):
     files = resource("playbooks", "roles", "monitoring", "files")
-    assert (files / "service_state.py").samefile(service_state.__file__)
+    assert filecmp.cmp(files / "service_state.py", service_state.__file__, shallow=False)
     assert b"from provision." not in (files / "service_state.py").read_bytes().split(b'"""', 2)[2]
     monkeypatch.setitem(sys.modules, "service_state", service_state)
     monkeypatch.setattr(sys, "path", list(sys.path))
