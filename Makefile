@@ -56,7 +56,7 @@ down: ## Remove the cluster of `make demo`
 test: test-prerequisites ## Run the linters, and all tests but the slow ones
 	$(MAKE) --jobs 2 --output-sync lint node-image  # each uses one CPU
 	$(PYTEST_ON_NODES) -m "not long" --progress=reports/test.json --again=$(AGAIN) \
-		tests/integration tests/edits tests/compat tests/differential tests/contract tests/unit
+		tests/edits tests/integration tests/compat tests/differential tests/contract tests/unit
 
 test-data: node-image ## Run the slow tests that protect data; CI runs them after `make test`
 	$(PYTEST_ON_NODES) -m long $(addprefix tests/integration/,$(DATA_TESTS))

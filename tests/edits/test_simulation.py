@@ -85,18 +85,6 @@ def tell(lab, beginning, edits):
     return story.counts
 
 
-def test_the_edits_cover_every_setting_of_a_service():
-    keys = {*_SUPPORTED_KEYS, *IGNORED_KEYS, *(f"deploy.{key}" for key in _DEPLOY_KEYS)}
-    assert keys <= {*OWN_EDITS, *SETTINGS, *(key.partition(".")[0] for key in SETTINGS)}
-
-
-def test_each_setting_can_be_added_changed_and_removed(unformed):
-    edits = []
-    for key, values in SETTINGS.items():
-        edits += [*(Edit("change", 0, n, key) for n in range(len(values))), Edit("unset")]
-    assert tell(unformed, ([2], False), edits)["refused"] == 1  # the mode
-
-
 @pytest.mark.timeout(3600)
 def test_no_sequence_of_edits_loses_a_row_or_adds_a_writer(unformed):
     counts = Counter()
@@ -109,3 +97,15 @@ def test_no_sequence_of_edits_loses_a_row_or_adds_a_writer(unformed):
     check()
     print(counts)
     assert counts["rows"] > counts["killed"] > counts["refused"]
+
+
+def test_the_edits_cover_every_setting_of_a_service():
+    keys = {*_SUPPORTED_KEYS, *IGNORED_KEYS, *(f"deploy.{key}" for key in _DEPLOY_KEYS)}
+    assert keys <= {*OWN_EDITS, *SETTINGS, *(key.partition(".")[0] for key in SETTINGS)}
+
+
+def test_each_setting_can_be_added_changed_and_removed(unformed):
+    edits = []
+    for key, values in SETTINGS.items():
+        edits += [*(Edit("change", 0, n, key) for n in range(len(values))), Edit("unset")]
+    assert tell(unformed, ([2], False), edits)["refused"] == 1  # the mode
