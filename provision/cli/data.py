@@ -24,7 +24,7 @@ from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 
 if TYPE_CHECKING:
-    from provision.cluster.data.restic import Repository
+    from provision.data.restic import Repository
 
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
@@ -60,7 +60,7 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
 def _open(
     ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
 ) -> Repository:
-    from provision.cluster.data.restic import Repository, location
+    from provision.data.restic import Repository, location
     from provision.machines.store import ClusterStore
 
     place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
@@ -105,8 +105,8 @@ def backup(
     With --keep options, this cluster's other backups are deleted. Keep the password in another
     place, because nothing can be restored without it.
     """
-    from provision.cluster.backups.taking import Taking
     from provision.cluster.operation import SwarmOperation
+    from provision.data.taking import Taking
 
     place = _open(ctx, repository, password_file, creates=True)
     rules = {period: count for period, count in keep.items() if count}
@@ -136,7 +136,7 @@ def backups(
     ctx: click.Context, /, repository: str | None, password_file: str | None, as_json: bool
 ) -> None:
     """List the backups in a repository."""
-    from provision.cluster.backups.contents import entries
+    from provision.data.contents import entries
 
     rows = entries(_open(ctx, repository, password_file))
     if as_json:
@@ -187,9 +187,9 @@ def restore(
     With --service or --volume, the cluster keeps running, and only the services with that data
     restart. Their present files are renamed, not deleted.
     """
-    from provision.cluster.backups import rebuilding, restoring
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.servers import read_servers
+    from provision.data import rebuilding, restoring
     from provision.machines.store import ClusterStore
 
     options, is_partial = settings(ctx), service is not None or volume is not None
@@ -273,8 +273,8 @@ def home(
       provision cluster home shop_db --move     move it with its data
       provision cluster home shop_db --empty    start without its data
     """
-    from provision.cluster.data.moving import rehoming
     from provision.cluster.operation import SwarmOperation
+    from provision.data.moving import rehoming
 
     if node is None and not (move or empty):
         _show_homes(ctx, service, as_json=as_json)
@@ -300,8 +300,8 @@ def home(
 
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
     from provision.access.homes import Homes, find_copies, has_home, listing
-    from provision.cluster.data.moving import places, unknown_service
     from provision.cluster.operation import SwarmOperation
+    from provision.data.moving import places, unknown_service
 
     with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
         homes = Homes.read(operation.view)

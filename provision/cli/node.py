@@ -123,9 +123,9 @@ def activate(ctx: click.Context, /, node: str) -> None:
 def _set_availability(
     ctx: click.Context, node: str, availability: str, wait: float | None, move_data: bool = False
 ) -> None:
-    from provision.cluster.data.moving import evacuation
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.placement import of_drain, set_availability
+    from provision.data.moving import evacuation
 
     def plan(operation: SwarmOperation) -> list[Step]:
         target = operation.cluster.node(node)
@@ -253,11 +253,16 @@ def remove(
     """
     from provision.cluster.nodes.removal import removal_steps, update_consul
     from provision.cluster.operation import Operation
+    from provision.data.moving import evacuation
 
     def plan(operation: Operation) -> list[Step]:
         target = operation.cluster.node(node)
+
+        def evacuate() -> list[Step]:
+            return evacuation(operation, target, timeout) if move_data else []
+
         return [
-            *removal_steps(operation, target, force=force, wait=timeout, move_data=move_data),
+            *removal_steps(operation, target, force=force, wait=timeout, evacuate=evacuate),
             Step("update the remaining nodes", partial(update_consul, operation)),
         ]
 

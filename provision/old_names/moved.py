@@ -13,13 +13,22 @@ _FOLDERS = {
     "survey": "network_check node_faults preflight software versions",
 }
 _STACKS = "builds docker_client examples mounted_files planning.fitting project releases"
+_DATA = "backups.contents backups.rebuilding data.restic"
 
-MOVED = {
-    f"provision.cluster.{name}": f"provision.cluster.{folder}.{name.rpartition('.')[2]}"
-    for folder, names in _FOLDERS.items()
-    for name in names.split()
-} | {
-    f"provision.cluster.workloads.{name.rpartition('.')[2]}": f"provision.stacks.{name}"
-    for name in _STACKS.split()
-}
+MOVED = (
+    {
+        f"provision.cluster.{name}": f"provision.cluster.{folder}.{name.rpartition('.')[2]}"
+        for folder, names in _FOLDERS.items()
+        for name in names.split()
+    }
+    | {
+        f"provision.cluster.workloads.{name.rpartition('.')[2]}": f"provision.stacks.{name}"
+        for name in _STACKS.split()
+    }
+    | {
+        f"provision.cluster.{name}": f"provision.data.{name.partition('.')[2]}"
+        for name in _DATA.split()
+    }
+    | {"provision.cluster.backups": "provision.data"}
+)
 """Maps each old name of a module to today's."""

@@ -17,7 +17,7 @@ import sys
 from pathlib import Path
 
 from provision.access.consul_tokens import ConsulTokens
-from provision.cluster.data.restic import Repository
+from provision.data.restic import Repository
 from provision.located import plain_yaml
 from provision.machines import ssh_files
 from provision.machines.docker.engine import Engine

@@ -20,7 +20,7 @@ from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data.restic import LastBackup
+from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.gate.unfinished import REBUILD, RECOVERY, Work
 from provision.cluster.gate.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables

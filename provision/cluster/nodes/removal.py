@@ -14,7 +14,7 @@ from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.consul import departure as consul_departure
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.data import moving, saved_volumes
+from provision.cluster.data import saved_volumes
 from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
@@ -97,15 +97,15 @@ def removal_steps(
     force: bool,
     force_cost: bool = False,
     wait: float,
-    move_data: bool = False,
+    evacuate: Callable[[], Sequence[Step]] = list,
 ) -> list[Step]:
-    """Return the steps of ``remove``. With ``move_data``, services take their data along."""
+    """Return the steps of ``remove``. ``evacuate`` plans the moves of data that come first."""
     cluster, names = operation.cluster, [node.name]
     refuse_succession(cluster.store, cluster.declaration, names)
     _, leave = _departure(operation, node, force=force, force_cost=force or force_cost, wait=wait)
     survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names)
     effects.refuse_stranded(survey, names)
-    moves = moving.evacuation(operation, node, wait) if move_data else []
+    moves = evacuate()
     moved = {(effect.kind, effect.name) for step in moves for effect in step.effects}
     # What a move has left behind is an outdated copy, unless something else uses it.
     moved -= {

@@ -7,12 +7,12 @@ import sys
 
 import pytest
 
-from provision.cluster.data.restic import NoRepository, Repository
+from provision.data.restic import NoRepository, Repository
 from provision.errors import MachineError, UsageError
 
 FILL = """
 import os, sys
-from provision.cluster.data.restic import Repository
+from provision.data.restic import Repository
 repository = Repository(sys.argv[1], "right")
 repository.run("init")
 repository.store("large", "lab", ["tag"], lambda target: target.write(os.urandom(40 << 20)))

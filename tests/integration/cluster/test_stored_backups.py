@@ -5,9 +5,9 @@ import tarfile
 
 import pytest
 
-from provision.cluster.backups import contents
-from provision.cluster.data.restic import Repository
 from provision.cluster.swarm.backup import About
+from provision.data import contents
+from provision.data.restic import Repository
 from provision.machines import state
 from provision.machines.store import ClusterStore
 from tests.stored.recordings import CLUSTER, IMAGE, PASSPHRASE, VERSIONS, WITH_BACKUP, unpack_backup

@@ -71,7 +71,7 @@ def store(tmp_path, monkeypatch):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setenv("PROVISION_PASSPHRASE", "only for these tests")
-    monkeypatch.setattr("provision.cluster.data.restic.location", lambda *arguments: "backups")
+    monkeypatch.setattr("provision.data.restic.location", lambda *arguments: "backups")
     for project in ("other", "own"):
         (tmp_path / project).mkdir()
         monkeypatch.chdir(tmp_path / project)

@@ -11,7 +11,7 @@ import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.poly1305 import Poly1305
 
-from provision.cluster.data.restic import Repository
+from provision.data.restic import Repository
 from tests.unit.safeguards.lab import DB, Lab
 from tests.unit.safeguards.machines import install_tools
 

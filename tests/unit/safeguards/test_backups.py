@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.cluster.backups.contents import Backup
-from provision.cluster.data.restic import LastBackup
+from provision.cluster.data.last_backup import LastBackup
+from provision.data.contents import Backup
 from provision.errors import MachineError
 from tests.unit.safeguards.lab import DB
 
@@ -150,7 +150,7 @@ def test_an_unusable_backup_stops_no_service(shop, repository, monkeypatch):
     shop.refuse(RESTORE, "needs other")
     shop.deploy(db=DB | {"deploy": {"replicas": 2, "labels": {"provision.data": "disposable"}}})
     shop.refuse(RESTORE, "no longer is a single replica")
-    monkeypatch.setattr("provision.cluster.backups.contents.FORMAT", 0)
+    monkeypatch.setattr("provision.data.contents.FORMAT", 0)
     shop.refuse(RESTORE, "later version", 4)
 
 

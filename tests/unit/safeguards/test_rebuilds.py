@@ -7,8 +7,8 @@ import zipfile
 
 import pytest
 
-from provision.cluster.backups import contents
-from provision.cluster.data.restic import LastBackup
+from provision.cluster.data.last_backup import LastBackup
+from provision.data import contents
 from tests.unit.safeguards.lab import DB
 from tests.unit.safeguards.machines import CERTIFICATE
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import IO, Any
 
-from provision.cluster.data.restic import Repository
+from provision.data.restic import Repository
 from provision.errors import DataError, UsageError
 from provision.machines.store import ClusterStore
 

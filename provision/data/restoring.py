@@ -8,12 +8,12 @@ from functools import partial
 
 from provision.access.homes import Home, Homes
 from provision.cluster.act.steps import Step
-from provision.cluster.backups.contents import Backup, Part
 from provision.cluster.data import archives
-from provision.cluster.data.moving import Household, places, switch
-from provision.cluster.data.restic import Repository
 from provision.cluster.operation import Operation
 from provision.cluster.survey.changes import Effect
+from provision.data.contents import Backup, Part
+from provision.data.moving import Household, places, switch
+from provision.data.restic import Repository
 from provision.errors import UsageError
 from provision.terminal import clean
 

@@ -13,22 +13,15 @@ from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path, PurePosixPath
-from typing import IO, Any
+from typing import Any
 
 from provision import whole_file
-from provision.access.homes import Homes
 from provision.cluster import ownership
 from provision.cluster.act.creation import raise_failures
 from provision.cluster.act.steps import Step
-from provision.cluster.backups import contents
-from provision.cluster.backups.contents import Backup
-from provision.cluster.backups.restoring import unpack
 from provision.cluster.commands.bootstrap import bootstrap
-from provision.cluster.connections import node_ssh
 from provision.cluster.consul import backup as consul_backup
-from provision.cluster.data import archives
-from provision.cluster.data.moving import data_effect, switch, wait_until_running
-from provision.cluster.data.restic import LastBackup, Repository
+from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.gate.passage import Kind, Visit, change
 from provision.cluster.gate.unfinished import REBUILDING
 from provision.cluster.model.declaration import Declaration, DeclaredNode
@@ -39,11 +32,11 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import surviving_disks
 from provision.cluster.swarm import backup as swarm_backup
-from provision.cluster.swarm import restore as swarm_restore
-from provision.cluster.swarm import returning
-from provision.cluster.swarm.homes import marked
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.up import up
+from provision.data import contents
+from provision.data.contents import Backup
+from provision.data.restic import Repository
+from provision.data.workloads import Workloads
 from provision.errors import DataError, UsageError
 from provision.machines import state as states
 from provision.machines.releases import RELEASES
@@ -261,12 +254,8 @@ class _Rebuilding:
 
     def _effects(self, proposal: Proposal) -> Iterator[Effect]:
         yield from proposal.plan.effects
-        for part in self._backup.parts("data"):
-            if (
-                node := self._names[part.node]
-            ) in proposal.survey.nodes and "data" not in self._completed:
-                for source in part.paths:
-                    yield data_effect("keep", source, node, "renamed, if it has files")
+        if "data" not in self._completed:
+            yield from self._workloads.effects(proposal.survey.nodes)
         if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
             yield Effect(
                 "keep",
@@ -317,28 +306,11 @@ class _Rebuilding:
         return self._visit.operation(kind)
 
     def _restore_data(self) -> None:
-        operation, backup, homes = self._operation(SwarmOperation), self._backup, []
-        for part in backup.parts("data"):
-            node = self._names[part.node]
-            unpack(operation, backup, part, node, part.paths)
-            switch(operation, node, list(part.paths))
-            for service, data in part.services.items():
-                homes.append(asdict(marked(operation.view, service, node, {s: {} for s in data})))
-        for part in backup.parts("images"):
-            # A worker's images stay on its successor, because workers are not trusted.
-            is_trusted = self._old.node(part.node).is_manager
-            for node in operation.cluster.endpoints if is_trusted else [self._names[part.node]]:
-                operation.progress(f"{node}: loading images")
-                archives.pipe(partial(backup.fetch, part), partial(self._load, node))
-        # The swarm gets both as soon as it runs.
-        self._store.write_file(self._store.directory / returning.MOVING, json.dumps(homes))
-        labels = backup.manifest["labels"]
-        returning.save_labels(
-            operation, {new: labels.get(old, {}) for old, new in self._names.items()}
-        )
+        self._workloads.restore(self._operation(SwarmOperation))
 
-    def _load(self, node: str, archive: IO[bytes]) -> None:
-        node_ssh.stream(self._visit.cluster, node, "docker load --quiet", root=True, stdin=archive)
+    @property
+    def _workloads(self) -> Workloads:
+        return Workloads(self._backup, self._old, self._names)
 
     def _bootstrap(self, *parts: str) -> None:
         bootstrap(
@@ -365,15 +337,12 @@ class _Rebuilding:
         ownership.record_forming(operation.cluster, operation.sessions, ["swarm"])
         host = self._names.get(self._backup.manifest["swarm"]["host"])
         manager = next((node for node in operation.view.managers if node.name == host), None)
-        swarm_restore.restore(
-            operation, archive, swarm_restore.prepare(operation, archive, manager)
-        )
+        self._workloads.restore_swarm(operation, archive, manager)
 
     def _finish(self) -> None:
         self._bootstrap("consul", "swarm")
         operation = self._operation(SwarmOperation)
-        for home in Homes.read(operation.view).in_use():
-            wait_until_running(operation, home.service, DRAIN_TIMEOUT)
+        self._workloads.start(operation)
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if self._store.secrets.with_name(f"{part}.yml").exists():
                 operation.progress(f"warning: run `provision {command}` again for the new nodes")

@@ -18,19 +18,20 @@ from typing import IO
 from provision.access.homes import Homes, constraint, constraints, data_of, replicas, setting
 from provision.agent.docker.images import find_image
 from provision.cluster.act.steps import Step
-from provision.cluster.backups import contents
-from provision.cluster.backups.contents import Part, tagged
 from provision.cluster.connections import node_ssh
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.consul import backup as consul_backup
 from provision.cluster.data import archives
-from provision.cluster.data.moving import Household, places
-from provision.cluster.data.restic import LastBackup, NoRepository, Repository
+from provision.cluster.data.last_backup import LastBackup
 from provision.cluster.images.names import names_to_save
 from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.swarm.returning import own_labels
+from provision.data import contents
+from provision.data.contents import Part, tagged
+from provision.data.moving import Household, places
+from provision.data.restic import NoRepository, Repository
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 from provision.verify.checks.swarm import LABEL

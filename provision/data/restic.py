@@ -12,54 +12,23 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import asdict, dataclass, field
-from datetime import UTC, datetime
+from dataclasses import dataclass, field
+from datetime import datetime
 from pathlib import Path
 from typing import IO, Any
 
 from provision import processes
+from provision.cluster.data.last_backup import LastBackup
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.installing import how_to_install
 from provision.machines.store import ClusterStore
-from provision.terminal import clean, quantity
+from provision.terminal import clean
 
-_LAST_BACKUP = "last-backup.json"
 _CREDENTIALS = re.compile(r"(?<=//)[^/@\s]*:[^/\s]*@")
 _HIDDEN = "***@"
 _FULL = re.compile("no space left|quota exceeded")
 _TRACE = re.compile(r"\s|(github|golang|main|runtime)\.")
 _BACKEND = re.compile(r"[a-z0-9]+:")
-
-
-@dataclass(frozen=True, slots=True)
-class LastBackup:
-    """The time (ISO 8601) and the place of the last backup that this workspace has taken."""
-
-    time: str
-    repository: str
-
-    @classmethod
-    def read(cls, store: ClusterStore) -> LastBackup | None:
-        with suppress(OSError, ValueError, TypeError, KeyError):
-            fields = json.loads((store.directory / _LAST_BACKUP).read_bytes())
-            return cls(datetime.fromisoformat(fields["time"]).isoformat(), fields["repository"])
-        return None
-
-    @staticmethod
-    def forget(store: ClusterStore) -> None:
-        (store.directory / _LAST_BACKUP).unlink(missing_ok=True)
-
-    def write(self, store: ClusterStore) -> None:
-        store.write_file(store.directory / _LAST_BACKUP, json.dumps(asdict(self)))
-
-    def __str__(self) -> str:
-        minutes = max(
-            0, int((datetime.now(UTC) - datetime.fromisoformat(self.time)).total_seconds() // 60)
-        )
-        length, unit = (
-            (1440, "day") if minutes >= 2880 else (60, "hour") if minutes >= 120 else (1, "minute")
-        )
-        return f"{quantity(minutes // length, unit)} ago, in {self.repository}"
 
 
 def location(store: ClusterStore, named: str | None) -> str:
