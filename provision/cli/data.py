@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import json
-import os
-import sys
 from collections.abc import Callable
 from dataclasses import asdict
 from functools import partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -17,30 +14,14 @@ from provision.cli.console import open_output
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.operation import change_cluster, consent, gated, open_operation
 from provision.cli.output import paragraph, steps, table
+from provision.cli.repository import open_repository, password_option, repository_option
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
-from provision.cli.vault_passwords import password_from
 from provision.cluster.act.steps import Step
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 
-if TYPE_CHECKING:
-    from provision.data.restic import Repository
-
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
-_repository_option = click.option(
-    "-r",
-    "--repository",
-    metavar="PLACE",
-    help="Folder or other restic repository. [env: RESTIC_REPOSITORY; default: that of the last "
-    "backup, or ~/.local/share/provision/backups/CLUSTER]",
-)
-_password_option = click.option(
-    "--password-file",
-    metavar="FILE",
-    help="File with the password of the backups, or a script that prints it. [default: ask, or use "
-    "$RESTIC_PASSWORD or $PROVISION_PASSPHRASE]",
-)
 _node_option = click.option(
     "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that becomes the home."
 )
@@ -57,38 +38,9 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
     return function
 
 
-def _open(
-    ctx: click.Context, named: str | None, file: str | None, *, creates: bool = False
-) -> Repository:
-    from provision.data.restic import Repository, location
-    from provision.machines.store import ClusterStore
-
-    place = location(ClusterStore(settings(ctx).workspace, settings(ctx).cluster), named)
-    if file is not None:
-        return Repository(place, password_from(file, "backup"))
-    if any(os.environ.get(f"RESTIC_PASSWORD{suffix}") for suffix in ("", "_FILE", "_COMMAND")):
-        return Repository(place, None)
-    if password := os.environ.get("PROVISION_PASSPHRASE"):
-        return Repository(place, password)
-    if not sys.stdin.isatty():
-        raise UsageError(
-            "backups need a password, and standard input is not a terminal",
-            hint="use --password-file FILE, or set $RESTIC_PASSWORD",
-        )
-    twice = creates and not Path(place, "config").exists()
-    if twice:
-        click.echo("The first backup sets the password. Keep it: restores need it.", err=True)
-    return Repository(
-        place,
-        click.prompt(
-            "Password of the backups", hide_input=True, confirmation_prompt=twice, err=True
-        ),
-    )
-
-
 @click.command("backup")
-@_repository_option
-@_password_option
+@repository_option
+@password_option
 @_keep_options
 @common_options
 @click.pass_context
@@ -108,7 +60,7 @@ def backup(
     from provision.cluster.operation import SwarmOperation
     from provision.data.taking import Taking
 
-    place = _open(ctx, repository, password_file, creates=True)
+    place = open_repository(ctx, repository, password_file, creates=True)
     rules = {period: count for period, count in keep.items() if count}
     taken: list[Taking] = []
 
@@ -127,8 +79,8 @@ def backup(
 
 
 @click.command("backups")
-@_repository_option
-@_password_option
+@repository_option
+@password_option
 @_json_option
 @common_options
 @click.pass_context
@@ -138,7 +90,7 @@ def backups(
     """List the backups in a repository."""
     from provision.data.contents import entries
 
-    rows = entries(_open(ctx, repository, password_file))
+    rows = entries(open_repository(ctx, repository, password_file))
     if as_json:
         click.echo(json.dumps(list(map(asdict, rows)), indent=2))
     else:
@@ -152,8 +104,8 @@ def backups(
 
 
 @click.command("restore")
-@_repository_option
-@_password_option
+@repository_option
+@password_option
 @click.option("--backup", "named", metavar="ID", help="Backup to restore. [default: the latest]")
 @click.option("--service", metavar="SERVICE", help="Restore only the data of this service.")
 @click.option("--volume", metavar="NAME", help="Restore only this volume, or this folder.")
@@ -200,7 +152,7 @@ def restore(
         )
     if node and not is_partial:
         raise UsageError("--node does not apply to a rebuild", hint="add --service or --volume")
-    place = _open(ctx, repository, password_file)
+    place = open_repository(ctx, repository, password_file)
     if is_partial:
         plan = partial(
             restoring.steps,
