@@ -1,16 +1,22 @@
-"""Remember a cluster's last complete backup."""
+"""Remember a cluster's backups, and tell its monitoring about the last complete one."""
 
 from __future__ import annotations
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
 
+from provision.access.view import Node
+from provision.cluster.operation import Operation
+from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
 
 _LAST_BACKUP = "last-backup.json"
+_REPOSITORIES = "backup-repositories.json"
+_ON_NODES = "/var/lib/provision/last-backup"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,3 +48,67 @@ class LastBackup:
             (1440, "day") if minutes >= 2880 else (60, "hour") if minutes >= 120 else (1, "minute")
         )
         return f"{quantity(minutes // length, unit)} ago, in {self.repository}"
+
+
+def used_repositories(store: ClusterStore) -> set[str]:
+    """Return the repositories that this workspace has backed up the cluster to."""
+    repositories = {last.repository} if (last := LastBackup.read(store)) else set()
+    with suppress(OSError, ValueError, TypeError):
+        repositories.update(map(str, json.loads((store.directory / _REPOSITORIES).read_bytes())))
+    return repositories
+
+
+def record(operation: Operation, repository: str, *, is_complete: bool) -> None:
+    """Remember a backup that has just ended. Failures are only warnings.
+
+    Parameters:
+        repository: its place, without credentials.
+    """
+    store, now = operation.cluster.store, datetime.now(UTC)
+    try:
+        repositories = sorted({*used_repositories(store), repository})
+        store.write_file(store.directory / _REPOSITORIES, json.dumps(repositories))
+        if is_complete:
+            LastBackup(now.isoformat(timespec="seconds"), repository).write(store)
+    except (OSError, ProvisionError) as error:
+        operation.progress(f"warning: cannot record the backup in {store.directory}: {error}")
+    # If no backup has been complete yet, the alert counts from the first attempt.
+    _send_time(operation, (0 if is_complete else _known_time(operation)) or int(now.timestamp()))
+
+
+def publish(operation: Operation) -> None:
+    """Give the time of the last backup, if there is one, to nodes that do not have it yet."""
+    if seconds := _known_time(operation):
+        _send_time(operation, seconds)
+
+
+def _known_time(operation: Operation) -> int:
+    """Return the latest time on a node or in this workspace, which may not take the backups."""
+    store = operation.cluster.store
+    last = LastBackup.read(store)
+    times = [int(datetime.fromisoformat(last.time).timestamp()) if last else 0]
+    for output in _run_on_nodes(operation, f"cat {_ON_NODES}"):
+        identity, _, seconds = output.strip().partition(" ")
+        if identity == store.read_identity() and seconds.isdecimal():
+            times.append(int(seconds))
+    return max(times)
+
+
+def _send_time(operation: Operation, seconds: int) -> None:
+    """Write the time with the cluster's ID, because a server can join another cluster later."""
+    script = f"cat > {_ON_NODES}.new; mv {_ON_NODES}.new {_ON_NODES}"
+    line = f"{operation.cluster.store.read_identity()} {seconds}\n"
+    if not _run_on_nodes(operation, f"mkdir -p /var/lib/provision; {script}", line):
+        operation.progress(f"warning: cannot write {_ON_NODES} for monitoring on any node")
+
+
+def _run_on_nodes(operation: Operation, script: str, stdin: str = "") -> list[str]:
+    """Return the outputs of the nodes on which a script succeeds."""
+
+    def run(node: Node) -> str | None:
+        with suppress(ProvisionError):
+            return operation.run(node, script, stdin=stdin)
+        return None
+
+    with ThreadPoolExecutor(16) as pool:
+        return [output for output in pool.map(run, operation.cluster.nodes) if output is not None]
