@@ -249,7 +249,7 @@ def backup(
     """Save the swarm's state to a file.
 
     The backup contains nodes, services, networks, configs, secrets, and the certificate authority.
-    Docker restarts on the chosen manager: tasks with local data stop for a moment, and others move.
+    The manager's Docker Engine pauses for a moment, and its containers keep running.
 
     Keep FILE secret: anyone who has it can control the swarm. It is encrypted if you give a vault
     password; `ansible-vault decrypt` decrypts it to a .tar.gz archive.
@@ -262,13 +262,10 @@ def backup(
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
 
     def run(operation: SwarmOperation) -> About:
-        about = save(
-            operation, file, node=operation.cluster.node(node) if node else None, vault=vault
-        )
-        operation.settle()
-        return about
+        manager = operation.cluster.node(node) if node else None
+        return save(operation, file, node=manager, vault=vault)
 
-    plan = single_step(f"restart Docker on a manager, and copy its state to {file}", run)
+    plan = single_step(f"copy the state of a manager to {file}", run)
     summary = change_cluster(ctx, SwarmOperation, plan, settles=True)
     for line in summary.lines():
         click.echo(line)

@@ -16,7 +16,7 @@ import tarfile
 import tempfile
 import zlib
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import islice
@@ -27,7 +27,7 @@ from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import SwarmOperation
-from provision.cluster.swarm.restart import out_of_service
+from provision.cluster.swarm.homes import update
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,
@@ -54,29 +54,23 @@ def save(
     vault: Vault | None = None,
     running: bool = False,
 ) -> About:
-    """Save the state of a manager. Its Docker Engine restarts, as in `up`.
+    """Save the state of a manager. Its containers keep running.
 
     Parameters:
         file: the backup. An existing file is replaced after the new backup has been checked. Only
             the owner can read it.
         node: the manager. The default is one that is not the leader.
         vault: encrypts the backup in a format that ``ansible-vault`` can decrypt.
-        running: do not stop Docker. This is only safe if the swarm has no quorum.
+        running: has no effect, because Docker never stops.
 
     Raises:
-        UsageError: the file cannot be written, or there is no quorum without this manager.
+        UsageError: the file cannot be written, or the node is not a manager.
         MachineError: the copy failed or is incomplete.
     """
-    swarm_members = _members(operation)
-    manager = node or _choose_manager(operation, swarm_members)
-    if not running:
-        _require_quorum_without(manager, swarm_members)
-    about = _collect_metadata(operation, manager, swarm_members, running)
     with replacing(file) as temporary:
         with temporary.open("w+b") as archive:
             with tempfile.TemporaryFile(dir=file.parent) as state:
-                with nullcontext() if running else out_of_service(operation, manager):
-                    copy_from(operation, manager, state, running=running)
+                about = copy_live(operation, state, node)
                 state.seek(0)
                 pack(state, about, archive)
             if vault is not None:
@@ -88,12 +82,17 @@ def save(
         return describe(read_backup(temporary, vault))
 
 
-def copy_live(operation: SwarmOperation, state: IO[bytes]) -> About:
+def copy_live(operation: SwarmOperation, state: IO[bytes], node: Node | None = None) -> About:
     """Copy a manager's state for ``pack``, without a restart of its Engine."""
     swarm_members = _members(operation)
-    manager = _choose_manager(operation, swarm_members)
-    about = _collect_metadata(operation, manager, swarm_members, running=True)
-    copy_from(operation, manager, state, paused=True)
+    manager = node or _choose_manager(operation, swarm_members)
+    about = _collect_metadata(operation, manager, swarm_members)
+    if swarm_members:
+        # A restore drops the entries that the log does not show as committed, and Raft writes that
+        # fact to the disk only with the next entry. This update is one, and changes nothing.
+        with suppress(NoAnswer):  # The state of a swarm that accepts no writes is saved as it is.
+            update(operation.view.engine(manager, "write to the swarm"), "nodes", about.node, dict)
+    copy_from(operation, manager, state)
     return about
 
 
@@ -126,28 +125,8 @@ def _choose_manager(operation: SwarmOperation, swarm_members: Sequence[Member]) 
     return min(candidates, key=lambda node: reachable[node.name].leader)
 
 
-def _require_quorum_without(node: Node, swarm_members: Sequence[Member]) -> None:
-    """Raise UsageError if the swarm would have no quorum while a manager's Engine is stopped."""
-    managers = [member for member in swarm_members if member.manager]
-    reachable = [member for member in managers if member.reachability == "reachable"]
-    remaining = [member for member in reachable if member.name != node.name]
-    if len(managers) == len(reachable) == 2 and len(remaining) == 1:
-        raise UsageError(
-            f"the backup has to stop Docker on {node.name}, and the swarm would lose its quorum, "
-            "because it has only two managers",
-            hint="run `provision node promote NODE` to add a third manager first",
-        )
-    if len(managers) > 1 and len(remaining) <= len(managers) // 2:
-        unreachable = ", ".join(member.name for member in managers if member not in reachable)
-        raise UsageError(
-            f"the backup has to stop Docker on {node.name}, and the swarm would lose its quorum, "
-            f"because {unreachable} cannot be reached",
-            hint="run `provision bootstrap swarm` to repair these managers first",
-        )
-
-
 def _collect_metadata(
-    operation: SwarmOperation, node: Node, swarm_members: Sequence[Member], running: bool
+    operation: SwarmOperation, node: Node, swarm_members: Sequence[Member]
 ) -> About:
     info = operation.view.engine(node, "ask its Docker Engine").get("/info")
     identity = read_identity(operation, node)
@@ -165,7 +144,7 @@ def _collect_metadata(
         engine=str(info.get("ServerVersion")),
         taken=datetime.now(UTC).isoformat(timespec="seconds"),
         nodes=sorted(member.name for member in swarm_members),
-        running=running,
+        running=True,
     )
 
 

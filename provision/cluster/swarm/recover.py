@@ -20,7 +20,7 @@ from provision.agent.docker.service_state import by_replica, is_job
 from provision.agent.engine_api import Engine
 from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
-from provision.cluster.swarm import backup, returning
+from provision.cluster.swarm import backup, hold, returning
 from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.state import (
     DIRECTORY,
@@ -183,8 +183,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         file, moment = Path(record["backup"]), datetime.fromisoformat(record["time"])
     else:
         file, moment = backup.new_file(operation.cluster), datetime.now(UTC)
-        # Docker can keep running: without a quorum, only elections are written to the Raft log.
-        backup.save(operation, file, node=node, running=True)
+        backup.save(operation, file, node=node)
     operation.progress(f"the previous state is saved in {file}")
     survey = look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
     if not loss.is_begun:
@@ -192,7 +191,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
         record["tasks"] = [c.task for c in containers if c.task and c.is_running]
         operation.cluster.store.write_file(_record(operation), json.dumps(record))
-        force_new_cluster(operation, node)
+        force_new_cluster(operation, node, drain=False)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     pin_to_data(operation, node, survey, moment)
     dropped_ids = {copy.identity.node for copy in loss.dropped}
@@ -347,11 +346,15 @@ ELECTION_TIMEOUT = 180.0
 """Seconds to wait for the only manager to become the leader."""
 
 
-def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
+def force_new_cluster(operation: SwarmOperation, node: Node, *, drain: bool = True) -> None:
     """Make a node the only manager of its swarm (``force-new-cluster``).
 
     The swarm keeps its state, but the other managers do not belong to it anymore.
     https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
+
+    Parameters:
+        drain: drain the node at once. A restored manager is active as it was during the backup, and
+            would start the tasks of all nodes without their data.
 
     Raises:
         MachineError: the Engine refuses, or the manager does not become the leader in time.
@@ -374,6 +377,9 @@ def force_new_cluster(operation: SwarmOperation, node: Node) -> None:
             host=node.name,
             hint=f"run `provision ssh {node.name} journalctl -u docker` to read its log",
         )
+    if drain:
+        identity = str(swarm_of(operation.view, node)["NodeID"])
+        hold.change(operation, node, identity, availability="drain")
 
 
 def remove_members(

@@ -6,7 +6,6 @@ https://docs.docker.com/engine/swarm/how-swarm-mode-works/pki/
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass
 from datetime import datetime
 from typing import IO
@@ -116,36 +115,24 @@ def copy_from(
 ) -> None:
     """Copy a node's swarm directory to a tar.gz file.
 
-    A systemd unit on the node stops the Engine for the copy and starts it again, even if this
-    command is interrupted.
+    A systemd unit on the node pauses the Engine's process for the copy and resumes it, even if this
+    command is interrupted. Containers keep running. The copy is like the files after a crash, which
+    Raft is made for.
 
     Parameters:
-        running: do not stop the Engine. This is only safe without a quorum, when nothing is
-            written. Otherwise the copy could end with an incomplete log entry.
-        paused: only pause the Engine's process, so that its containers keep running. The copy is
-            then like the files after a crash, which Raft is made for.
+        running, paused: have no effect.
 
     Raises:
-        MachineError: the copy failed. The Engine has been started again.
+        MachineError: the copy failed. The Engine has been resumed.
     """
     root = data_root(operation, node)
     operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
     try:
-        if paused:
-            signal = "systemctl kill --kill-who=main docker.service --signal"
-            _run_with_stopped_engine(
-                operation, node, _SAVE_SCRIPT, root, f"{signal} STOP", f"{signal} CONT"
-            )
-        elif running:
-            operation.run(node, f"set -- {shlex.quote(root)}; {_SAVE_SCRIPT}")
-        else:
-            _run_with_stopped_engine(operation, node, _SAVE_SCRIPT, root)
-        stream(
-            operation,
-            node,
-            f"tar -C {_COPY_FOLDER} {'--sparse' if paused else ''} -cz {DIRECTORY}",
-            stdout=target,
+        signal = "systemctl kill --kill-who=main docker.service --signal"
+        _run_with_stopped_engine(
+            operation, node, _SAVE_SCRIPT, root, f"{signal} STOP", f"{signal} CONT"
         )
+        stream(operation, node, f"tar -C {_COPY_FOLDER} --sparse -cz {DIRECTORY}", stdout=target)
     finally:
         operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
 

@@ -11,20 +11,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 
-from provision.access.swarm import answering_manager, member, members, swarm_of
+from provision.access.swarm import answering_manager, member, members
 from provision.access.view import NoAnswer, Node
 from provision.cluster.act.apt_shell import APT_GET
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation, SwarmOperation
-from provision.cluster.swarm import autolock, backup, hold
+from provision.cluster.operation import Operation, SwarmOperation
+from provision.cluster.swarm import backup, hold
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.restart import out_of_service, restart_engines
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
-from provision.verify.checks import swarm
-from provision.waiting import attempts
 
 UPGRADE_LABEL = "provision.upgrade"
 """The label that marks a node during its upgrade."""
@@ -172,15 +170,6 @@ def _save_backup(operation: SwarmOperation, node: Node) -> None:
     file = backup.new_file(operation.cluster)
     backup.save(operation, file, node=node)
     operation.progress(f"{node.name}: saved the swarm's state in {file}")
-    # The node is out of service already, so the backup does not bring it back by itself.
-    for _ in attempts(SETTLE_TIMEOUT):
-        with suppress(NoAnswer):
-            if swarm_of(operation.view, node).get("LocalNodeState") != "pending":
-                break
-    autolock.unlock(operation)
-    for check in (swarm.identity, swarm.write):
-        if findings := check.settle(operation.view, SETTLE_TIMEOUT):
-            raise MachineError("; ".join(map(str, findings)), host=node.name)
 
 
 @contextmanager

@@ -34,6 +34,18 @@ def interrupt():
     raise KeyboardInterrupt
 
 
+@pytest.fixture
+def restart_delay(unformed, monkeypatch):
+    """Give a restore the time for one change before the swarm replaces its lost tasks."""
+    nodes = Swarm._nodes
+
+    def delayed(*arguments):
+        changes = unformed.seen("POST|docker_node")
+        return [] if changes and changes[-1].endswith("/swarm/init") else nodes(*arguments)
+
+    monkeypatch.setattr(Swarm, "_nodes", delayed)
+
+
 def test_tasks_with_data_wait_for_their_node_and_the_others_move_first(shop):
     shop.create_service("plain", "files")
     shop.create_service("web")
@@ -115,11 +127,22 @@ def test_a_backup_of_the_swarm_spares_the_leader_the_data_and_the_last_good_file
     (lab[3].root / LOG).unlink()
     assert "incomplete" in lab.run("swarm backup file --node 3", 1)
     assert (Path("file").read_bytes(), lab.place("plain")) == (good, 3)
-    assert "systemctl start" in lab.seen("lab-node-3 ran systemctl")[-1]
+    assert lab.seen("lab-node-3 ran systemctl")[-1].endswith("CONT")
+
+
+def test_a_backup_of_the_swarm_stops_nothing_and_needs_no_spare_manager(unformed):
+    lab = unformed
+    lab.form(managers=3)
     lab[3].power(on=False)
-    lab.refuse("swarm backup file", "would lose its quorum")
+    lab.create_service("plain", "files")
+    lab.run("swarm backup file")
+    assert (lab.place("plain"), lab.starts) == (2, ["plain"])
+    write, pause, resume = lab.seen("POST|docker_node|ran systemctl")
+    assert write == f"lab-node-2 POST /nodes/{lab[2].node_id}/update"
+    assert (pause[-4:], resume[-4:]) == ("STOP", "CONT")
 
 
+@pytest.mark.usefixtures("restart_delay")
 def test_a_restored_swarm_starts_each_service_with_its_data(shop):
     shop.create_service("plain", "files")
     shop[3].entry["Labels"]["disk"] = "ssd"
@@ -204,6 +227,7 @@ def test_up_restarts_docker_only_if_it_may_and_saves_the_unlock_key_first(lab):
     assert lab.place("shop_db") == 1
 
 
+@pytest.mark.usefixtures("restart_delay")
 def test_a_manager_that_takes_anothers_place_gets_neither_its_labels_nor_its_services(unformed):
     lab = unformed
     lab.form(managers=3)

@@ -8,8 +8,6 @@ import tarfile
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from cryptography import x509
@@ -18,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from provision.cluster.swarm.backup import About, describe, pack, read_backup, save
+from provision.cluster.swarm.backup import About, describe, pack, read_backup
 from provision.errors import DataError, MachineError, UsageError
 from provision.inventory.vault import Vault
 from provision.whole_file import replacing
@@ -202,27 +200,6 @@ def test_a_folder_that_is_not_writable_is_an_error(tmp_path: Path) -> None:
         replacing(tmp_path / "file" / "a.snap"),
     ):
         pytest.fail("nothing was to be written")
-
-
-@pytest.mark.parametrize(
-    ("states", "reason", "command"),
-    [
-        (["reachable", "reachable"], "only two managers", "node promote"),
-        (["reachable", "reachable", "unreachable"], "m2 cannot be reached", "bootstrap swarm"),
-    ],
-)
-def test_a_backup_that_would_break_the_quorum_is_refused(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, states: list[str], reason: str, command: str
-) -> None:
-    managers: list[Any] = [
-        SimpleNamespace(name=f"m{number}", manager=True, reachability=state)
-        for number, state in enumerate(states)
-    ]
-    monkeypatch.setattr("provision.cluster.swarm.backup.members", lambda view, node: managers)
-    work: Any = SimpleNamespace(view=SimpleNamespace(managers=managers))
-    with pytest.raises(UsageError, match=reason) as caught:
-        save(work, tmp_path / "backup", node=managers[0])
-    assert command in (caught.value.hint or "")
 
 
 def test_a_consul_snapshot_is_recognized() -> None:
