@@ -1,0 +1,47 @@
+"""A rebuild whose services do not start leaves a usable cluster, and restores nothing twice."""
+
+from __future__ import annotations
+
+import pytest
+
+from provision.cluster.gate import unfinished
+from provision.data.workloads import Workloads
+from provision.errors import MachineError
+from tests.unit.safeguards.lab import DB
+
+
+@pytest.fixture
+def failure(shop, repository, monkeypatch):
+    """Return the output of a rebuild that has failed at its last step."""
+
+    def fail(*arguments):
+        raise MachineError("service shop_db does not start")
+
+    shop.run("cluster backup")
+    for machine in shop.machines.values():
+        machine.leave()
+    shop.store.write_file(reminder := shop.store.secrets.with_name("registry.yml"), "{}")
+    with monkeypatch.context() as patch:
+        patch.setattr(Workloads, "start", fail)
+        output = shop.run("cluster restore --yes", 1)
+    reminder.unlink()
+    return output
+
+
+def test_a_fix_can_be_deployed_and_the_next_run_only_waits(shop, failure):
+    assert "image registry` again" in failure
+    assert "only waits again" in failure
+    assert not list(unfinished.read(shop.store, None))
+    shop.deploy(db=DB | {"environment": {"FIXED": "yes"}})
+    shop.events.clear()
+    with shop.unchanged():
+        assert "is restored already" in shop.run("cluster restore")
+    assert not shop.seen("^play| unpack")
+    assert shop.place("shop_db") == 2
+    shop.refuse("cluster restore --yes", "is in a swarm")
+
+
+def test_waiting_replaces_no_later_rebuild(shop, failure):
+    for machine in shop.machines.values():
+        machine.leave()
+    assert "restore the swarm" in shop.run("cluster restore --check")
