@@ -154,7 +154,7 @@ def network(step: str, arguments: List[Any]) -> Any:
 
 def data(step: str, arguments: List[Any]) -> Any:
     """Examine or mark the data of services. See ``provision.agent.data``."""
-    from provision.agent.data import STEPS
+    from provision.agent.data_staging import STEPS
 
     return STEPS[step](*arguments)
 

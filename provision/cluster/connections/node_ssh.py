@@ -5,12 +5,15 @@ Servers are reached with the user's own SSH configuration, and created machines 
 
 from __future__ import annotations
 
+import fcntl
+import io
 import os
 import re
 import secrets
 import shlex
-import shutil
+import stat
 import subprocess
+import sys
 import tempfile
 import threading
 from collections.abc import Callable, Sequence
@@ -31,6 +34,8 @@ NO_CONNECTION = 255
 
 _TIMEOUT_FACTOR = 3
 """The factor for a target's connect_timeout, because these logins are not retried."""
+
+_CHUNK = 1 << 20
 
 _MARKER = f"provision-{secrets.token_hex(8)}"
 """The line that separates a stream's data from what precedes it."""
@@ -173,7 +178,12 @@ def skip_login_output(read: Callable[[int], bytes]) -> None:
         tail = (tail + byte)[-len(end) :]
 
 
-def feed(client: processes.Child, preamble: bytes, source: IO[bytes] | None) -> None:
+def feed(
+    client: processes.Child,
+    preamble: bytes,
+    source: IO[bytes] | None,
+    count: Callable[[int], None] = lambda size: None,
+) -> None:
     """Write bytes and then a file to a process, in the background, because the file may not end."""
     assert client.stdin is not None
     pipe = client.stdin
@@ -183,11 +193,33 @@ def feed(client: processes.Child, preamble: bytes, source: IO[bytes] | None) -> 
             pipe.write(preamble)
             pipe.flush()
             # Read without a buffer, because Python aborts at exit if this thread holds its lock.
-            while source is not None and (chunk := getattr(source, "raw", source).read(65536)):
-                pipe.write(chunk)
-                pipe.flush()
+            if source is not None:
+                _copy(getattr(source, "raw", source), pipe, count)
 
     threading.Thread(target=write, daemon=True).start()
+
+
+def _copy(source: IO[bytes], target: IO[bytes], count: Callable[[int], None]) -> None:
+    """Copy a file that has no buffer. Between two pipes, Linux does so without reading the data."""
+    if sys.platform == "linux" and _is_pipe(source) and _is_pipe(target):
+        target.flush()
+        for file in (source, target):
+            with suppress(OSError):  # The user's pipes have reached their limit.
+                fcntl.fcntl(file, fcntl.F_SETPIPE_SZ, _CHUNK)
+        # Some systems lack the call. Any other error occurs again in the loop below.
+        with suppress(AttributeError, OSError):
+            while size := os.splice(source.fileno(), target.fileno(), _CHUNK):
+                count(size)
+    while chunk := source.read(_CHUNK):
+        target.write(chunk)
+        target.flush()
+        count(len(chunk))
+
+
+def _is_pipe(file: Any) -> bool:
+    """Return whether a file is a pipe, and no wrapper that has to see the data."""
+    raw = file.raw if type(file) is io.BufferedWriter else file
+    return type(raw) is io.FileIO and stat.S_ISFIFO(os.fstat(raw.fileno()).st_mode)
 
 
 def stream(
@@ -198,8 +230,12 @@ def stream(
     root: bool = False,
     stdin: bytes | IO[bytes] | None = None,
     stdout: IO[bytes] | None = None,
+    count: Callable[[int], None] = lambda size: None,
 ) -> bytes:
     """Run a program with input and output of any size. Return its output, unless that is a file.
+
+    Parameters:
+        count: gets the size of each piece that is copied from or to a file.
 
     Raises:
         MachineError: the program failed, or the node does not answer.
@@ -214,12 +250,13 @@ def stream(
         assert client.stdout is not None
         with client.stdout:
             try:
-                feed(client, preamble, stdin)
-                skip_login_output(client.stdout.read)
+                feed(client, preamble, stdin, count)
+                unbuffered = getattr(client.stdout, "raw", client.stdout)
+                skip_login_output(unbuffered.read)
                 if stdout is None:
                     output = client.stdout.read()
                 else:
-                    shutil.copyfileobj(client.stdout, stdout)
+                    _copy(unbuffered, stdout, count)
                     stdout.flush()
                 code = client.wait()
             finally:

@@ -6,19 +6,70 @@ import base64
 import inspect
 import os
 import shlex
+import time
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 from typing import IO, Any
 
-from provision.agent import data
+from provision.access.homes import on_node
+from provision.agent import data, data_extraction, data_packing, data_staging
+from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
+from provision.cluster.operation import Operation
+from provision.terminal import clean
+
+Progress = Callable[[str], None]
+
+_PROGRESS_SECONDS = 15
+_MODULES = {
+    "pack": (stored, data, data_packing),
+    "unpack": (stored, data, data_extraction, data_staging),
+}
+"""The modules that each step needs on the node, in the order of their imports."""
+
+_PROGRAM = """
+import sys
+package = sys.modules["provision.agent"] = type(sys)("provision.agent")
+for name, text in {modules!r}:
+    module = sys.modules[name] = type(sys)(name)
+    setattr(package, name.rpartition(".")[2], module)
+    exec(compile(text, name, "exec"), vars(module))
+def main(step, arguments):
+    package.data.main(getattr(module, step), arguments)
+main({step!r}, {arguments!r})"""
 
 
-def pack(cluster: Cluster, node: str, sources: Sequence[str], target: IO[bytes]) -> None:
-    """Write a consistent archive of volumes and paths. Raises MachineError."""
-    node_ssh.stream(cluster, node, _command("pack", list(sources)), root=True, stdout=target)
+def pack(
+    cluster: Cluster,
+    node: str,
+    sources: Sequence[str],
+    target: IO[bytes],
+    progress: Progress | None = None,
+) -> None:
+    """Write a consistent archive of volumes and paths, which may overlap. Raises MachineError."""
+    command = _command("pack", list(sources))
+    node_ssh.stream(cluster, node, command, root=True, stdout=target, count=_counter(progress))
+
+
+def unpack_all(
+    cluster: Cluster,
+    node: str,
+    paths: Mapping[str, str],
+    labels: Mapping[str, Mapping[str, str]],
+    archive: IO[bytes],
+    progress: Progress | None = None,
+) -> None:
+    """Unpack some sources of an archive beside their places, for ``switch``. Raises MachineError.
+
+    Parameters:
+        paths: the real path that each source had when it was packed.
+        labels: those of the volumes, in case they are missing.
+    """
+    command = _command("unpack", dict(paths), {s: dict(labels.get(s, {})) for s in paths})
+    node_ssh.stream(cluster, node, command, root=True, stdin=archive, count=_counter(progress))
 
 
 def unpack(
@@ -30,9 +81,16 @@ def unpack(
     archive: IO[bytes],
 ) -> None:
     """Unpack the path ``origin`` of an archive beside a volume or path. Raises MachineError."""
-    node_ssh.stream(
-        cluster, node, _command("unpack", source, dict(labels), origin), root=True, stdin=archive
-    )
+    unpack_all(cluster, node, {source: origin}, {source: labels}, archive)
+
+
+def switch(operation: Operation, node: str, sources: Sequence[str], *, empty: bool = False) -> None:
+    """Put unpacked files, or none, in place of the present ones, which are kept."""
+    stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
+    for path in on_node(
+        operation.view, operation.cluster.node(node), "switch", list(sources), stamp, empty
+    ):
+        operation.progress(clean(f"note: {node}: the previous files are in {path}"))
 
 
 def pipe(write: Callable[[IO[bytes]], object], read: Callable[[IO[bytes]], object]) -> None:
@@ -55,9 +113,25 @@ def pipe(write: Callable[[IO[bytes]], object], read: Callable[[IO[bytes]], objec
         writer.result()
 
 
+def _counter(progress: Progress | None) -> Callable[[int], None]:
+    """Return a function that adds up bytes, and reports their sum now and then."""
+    total, reported = 0, time.monotonic()
+
+    def count(size: int) -> None:
+        nonlocal total, reported
+        total += size
+        if progress and time.monotonic() - reported >= _PROGRESS_SECONDS:
+            reported = time.monotonic()
+            amount = f"{total / 2**30:.1f} GiB" if total >> 30 else f"{total >> 20} MiB"
+            progress(f"{amount} copied")
+
+    return count
+
+
 def _command(step: str, *arguments: Any) -> str:
     """Return a command without line breaks and special characters, which any login shell runs."""
-    program = f"{inspect.getsource(data)}\nmain({step!r}, {arguments!r})"
+    modules = [(module.__name__, inspect.getsource(module)) for module in _MODULES[step]]
+    program = _PROGRAM.format(modules=modules, step=step, arguments=arguments)
     text = base64.b64encode(zlib.compress(program.encode())).decode()
     loader = "import base64,sys,zlib;exec(zlib.decompress(base64.b64decode(sys.argv[1])))"
     return shlex.join(["python3", "-I", "-S", "-c", loader, text])

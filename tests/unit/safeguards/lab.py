@@ -29,7 +29,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 import pytest
 
 from provision.access.view import Finding
-from provision.agent import data, restart
+from provision.agent import data, data_packing, data_staging, restart
 from provision.agent.engine_api import Engine, EngineError, query_string
 from provision.agent.modules import docker_node
 from provision.agent.survey import engine as engine_survey
@@ -75,6 +75,7 @@ class Lab:
 
     def __init__(self, folder, tools, monkeypatch):
         self.folder, self.tools, self.store = folder, tools, ClusterStore(folder / "state", "lab")
+        self._streams = SimpleNamespace()
         self.reset()
         self._replace_outside(monkeypatch.setattr)
 
@@ -86,7 +87,7 @@ class Lab:
         self.starts, self.accidents, self.events, self.failing_checks = [], [], [], []
         self.is_busy, self.outdated, self.consul = False, [], b"snapshot of the first state"
         self.overlaps, self.registry, self.logins = [], defaultdict(list), {}
-        self._hooks, self._lock, self._current, self._stdin = {}, threading.RLock(), None, None
+        self._hooks, self._lock, self._current = {}, threading.RLock(), None
 
     def __getitem__(self, number):
         return self.machines[f"lab-node-{number}"]
@@ -235,19 +236,24 @@ class Lab:
             for swarm in {machine.swarm for machine in list(self.machines.values())} - {None}:
                 swarm.schedule()
 
+    def _run_program(self, command, **options):
+        if command[0] == "sync":
+            return self.happen(f"{self._current.name} ran sync")
+        if command[0] in ("find", "sort", "comm"):
+            return subprocess.run(command, **options)
+        result = subprocess.run(command, **options | self._current.process_options)
+        self.happen(f"{self._current.name} ran {command[0]}")
+        if self.is_busy and command[0] == "tar":
+            self.write()
+        return result
+
+    def _start_program(self, command, **options):
+        self.happen(f"{self._current.name} ran {command[0]}")
+        return subprocess.Popen(command, **options | self._current.process_options)
+
     def _replace_outside(self, patch):
         def bug(error):
             raise error
-
-        def subprocess_run(command, **options):
-            if command[0] == "sync":
-                return self.happen(f"{self._current.name} ran sync")
-            stdin = {} if "input" in options else {"stdin": self._stdin}
-            result = subprocess.run(command, **options | stdin | self._current.process_options)
-            self.happen(f"{self._current.name} ran {command[0]}")
-            if self.is_busy and command[0] == "tar":
-                self.write()
-            return result
 
         def engine_request(method, path, body=None):
             with suppress(EngineError):
@@ -267,7 +273,7 @@ class Lab:
             raise refusal(501, "streams are not simulated")
 
         locate, drivers = (
-            data._locate,
+            data.locate,
             {name: Driver(self, name) for name in ("fake", "static", "docker")},
         )
         patch("socket.socket.connect", lambda *_: pytest.fail("a connection left the simulation"))
@@ -303,21 +309,21 @@ class Lab:
             "agent.restart.RECORD": None,
             "agent.data.FOLDER_MARKS": None,
             "agent.data._engine": engine_request,
-            "agent.data._locate": lambda source: locate(
+            "agent.data.locate": lambda source: locate(
                 str(self._current.path(source)) if source[0] == "/" else source
             ),
             "agent.data.sys": SimpleNamespace(
                 exit=lambda text: bug(MachineError(text, host=self._current.name))
             ),
-            "agent.data.subprocess": SimpleNamespace(
-                **vars(subprocess)
-                | {
-                    "run": subprocess_run,
-                    "Popen": lambda *a, **k: subprocess.Popen(
-                        *a, **k, **self._current.process_options
-                    ),
-                }
-            ),
+            "agent.data_packing.sys": self._streams,
+            "agent.data_staging.sys": self._streams,
+            "agent.data_packing._RETRY_SECONDS": (0,),
+            **{
+                f"agent.{module}.subprocess": SimpleNamespace(
+                    **vars(subprocess) | {"run": self._run_program, "Popen": self._start_program}
+                )
+                for module in ("data", "data_packing", "data_extraction", "data_staging")
+            },
             **{
                 f"{module}.time": self
                 for module in (
@@ -405,7 +411,9 @@ class Lab:
                 with machine.following(old, new):
                     return {"answer": data.rename_volume(old, new, labels)}
             case "probe", {"function": "data" | "restart" as name, "arguments": [step, arguments]}:
-                return {"answer": (data if name == "data" else restart).STEPS[step](*arguments)}
+                return {
+                    "answer": (data_staging if name == "data" else restart).STEPS[step](*arguments)
+                }
             case "shell" | "command", _:
                 ended = machine.shell(
                     args.get("cmd") or shlex.join(args["argv"]), args.get("stdin", "").encode()
@@ -430,7 +438,7 @@ class Lab:
         self.sleep(0)
         return result
 
-    def _stream(self, cluster, node, remote, *, root=False, stdin=None, stdout=None):
+    def _stream(self, cluster, node, remote, *, root=False, stdin=None, stdout=None, count=None):
         content = stdin.read() if hasattr(stdin, "read") else stdin or b""
         with self._on(machine := self._reach(node)):
             if remote.startswith("python3"):
@@ -452,15 +460,12 @@ class Lab:
         """Call the agent's ``pack`` or ``unpack`` in this process, which is much faster."""
         program = zlib.decompress(base64.b64decode(remote.split()[-1])).decode()
         step, arguments = ast.literal_eval(program.rpartition("\nmain")[2])
-        self.happen(f"{machine.name} {step} {arguments[0]}")
+        self.happen(f"{machine.name} {step} {list(arguments[0])}")
         with tempfile.TemporaryFile(buffering=0) as file:
             file.write(content)
             file.seek(0)
-            self._stdin, data.sys.stdout = file, SimpleNamespace(buffer=file)
-            try:
-                data.main(step, arguments)
-            finally:
-                self._stdin = None
+            self._streams.stdin = self._streams.stdout = SimpleNamespace(buffer=file)
+            data.main(data_packing.pack if step == "pack" else data_staging.unpack, arguments)
             file.seek(0)
             return file.read()
 
