@@ -48,8 +48,7 @@ _MISSING = re.compile(
 _LOCKED = re.compile(r"repository is already locked.*?( by PID \d+ on \S+|$)", re.MULTILINE)
 _FULL = re.compile("no space left|quota exceeded")
 _DENIED = re.compile(
-    "permission denied|read-only file system|access denied|401 Unauthorized|403 Forbidden",
-    re.IGNORECASE,
+    "(permission|access) denied|read-only file system|unauthorized|forbidden", re.IGNORECASE
 )
 _RETRY = re.compile(r" returned error, retrying after \S+(?=:)")
 _NOISE = re.compile(r"\s|$|(github|golang|main|runtime)\.")
@@ -323,7 +322,8 @@ class Repository:
             if child.stdout:
                 child.stdout.close()
         watcher.join(5)  # An ssh that restic has started can keep the pipe open.
-        if child.returncode != 0:
+        # restic 0.18 exits with 0 although `forget` was refused, as by an append-only server.
+        if child.returncode != 0 or any("unable to remove snapshot" in line for line in lines):
             raise self._error(arguments[0], child.returncode, list(lines))
         self._has_answered.set()
 
@@ -369,6 +369,10 @@ class Repository:
         elif _FULL.search(text):
             message = f"the disk of the backups in {self} is full; earlier backups are unchanged"
             hint = "free space there, or use another --repository"
+        elif "Resolving password failed" in text:
+            hint = "correct $RESTIC_PASSWORD_FILE or $RESTIC_PASSWORD_COMMAND"
+        elif command in ("forget", "prune") and _DENIED.search(text):
+            hint = "allow deletions there, or leave out the --keep options"
         elif command == "cat" or "<config/" in text:
             message = f"cannot open the backups in {self}: {reason}"
             hint = "check the repository's address and credentials"
@@ -399,7 +403,8 @@ def _close(pipe: IO[bytes]) -> None:
 
 
 def _stop(child: processes.Child) -> None:
-    processes.stop(child, signal.SIGINT)  # After SIGTERM, restic 0.14 leaves its lock behind.
+    """Let restic remove its lock, which 0.14 does not do after SIGTERM."""
+    processes.stop(child, signal.SIGINT, grace=3)
 
 
 def _messages(stream: IO[bytes]) -> Iterator[str]:

@@ -16,7 +16,9 @@ SECTIONS = {
         "PROVISION_PASSPHRASE": "Passphrase of an [exported cluster](../sharing.md), and of "
         "backups without a password of their own.",
         "RESTIC_REPOSITORY": "Place of a cluster's [backups](../data.md#back-up).",
-        "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too.",
+        "RESTIC_REPOSITORY_FILE": "File that names this place, unless `RESTIC_REPOSITORY` is set.",
+        "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too, except "
+        "for its host name, progress rate and source repository.",
         "PROVISION_REGISTRY": "Registry, optionally with a path, that replaces Docker Hub for "
         "[node images](../node-images.md).",
         "PROVISION_DEBIAN_ARCHIVE": "URL of Debian's archive, for "
