@@ -8,6 +8,7 @@ from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.data import last_backup
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.restart import configure
 from provision.errors import MachineError, UsageError
@@ -66,6 +67,7 @@ def install(operation: Operation, node: str | None) -> Node:
     has_consul = cluster.has_consul
     operation.require(consul.CHECKS[:1] if has_consul else swarm.CHECKS[:1])
     _declare(cluster.store, host)
+    last_backup.publish(operation)
     operation.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
     configure(operation, "monitoring", variables={} if has_consul else {"monitoring_hosts": "all"})
     if findings := monitoring.targets(host).settle(operation.view, SETTLE_TIMEOUT):

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
+from multiprocessing.pool import ThreadPool
 
 from provision.access.view import Node
 from provision.cluster.operation import Operation
@@ -110,5 +110,5 @@ def _run_on_nodes(operation: Operation, script: str, stdin: str = "") -> list[st
             return operation.run(node, script, stdin=stdin)
         return None
 
-    with ThreadPoolExecutor(16) as pool:
+    with ThreadPool(16) as pool:
         return [output for output in pool.map(run, operation.cluster.nodes) if output is not None]

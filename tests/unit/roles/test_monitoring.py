@@ -157,7 +157,7 @@ def test_role_consul_creates_the_token_that_role_monitoring_uses() -> None:
 def test_each_alert_has_a_summary_a_severity_and_a_test() -> None:
     groups = yaml.safe_load(render("alerts.yml.j2", **monitoring_variables()))["groups"]
     rules = [rule for group in groups for rule in group["rules"]]
-    assert len(rules) == 14
+    assert len(rules) == 15
     assert all(rule["annotations"]["summary"] and rule["labels"]["severity"] for rule in rules)
     alert_tests = "".join(
         file.read_text()
@@ -165,3 +165,9 @@ def test_each_alert_has_a_summary_a_severity_and_a_test() -> None:
     )
     tested = re.findall(r"alertname(?:: |=\W)(\w+)", alert_tests)
     assert [r["alert"] for r in rules if r["alert"] not in tested] == []
+
+
+@pytest.mark.parametrize(("hours", "limits"), [(180, ["180"]), (0, []), ("0", [])])
+def test_the_alert_for_backups_has_a_limit_or_is_off(hours: object, limits: list[str]) -> None:
+    text = render("alerts.yml.j2", **monitoring_variables(monitoring_backup_hours=hours))
+    assert re.findall(r"last_backup_seconds\) > (\d+)", str(yaml.safe_load(text))) == limits

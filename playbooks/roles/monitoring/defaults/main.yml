@@ -24,3 +24,6 @@ monitoring_certificate_days: 14
 
 # Number of leader elections within 15 minutes above which an alert fires.
 monitoring_leader_changes: 3
+
+# Hours without a complete `provision cluster backup` after which an alert fires. 0 turns it off.
+monitoring_backup_hours: 36

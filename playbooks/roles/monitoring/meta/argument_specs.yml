@@ -40,6 +40,10 @@ argument_specs:
         type: int
         default: 3
         description: Number of leader elections within 15 minutes above which an alert fires.
+      monitoring_backup_hours:
+        type: int
+        default: 36
+        description: Hours without a complete `provision cluster backup` after which an alert fires. 0 turns it off.
   prometheus:
     short_description: Install Prometheus on the node
     options: *options

@@ -116,7 +116,7 @@ def test_a_second_run_and_check_mode_change_nothing(lab: CommandLine) -> None:
 
 
 def test_alert_rules_pass_their_unit_tests(lab: CommandLine) -> None:
-    assert "14 rules found" in lab.on(1, "promtool check rules /etc/prometheus/rules/*.yml")
+    assert "15 rules found" in lab.on(1, "promtool check rules /etc/prometheus/rules/*.yml")
     for file in sorted(RULE_TESTS_FOLDER.glob("*_test.yml")):
         remote_path = f"/tmp/{file.name}"
         lab.run("scp", str(file), f"{lab.node(1)}:{remote_path}")
@@ -144,6 +144,20 @@ def test_only_prometheus_can_read_metrics_and_its_token(lab: CommandLine) -> Non
     write_key = f"curl -s -X PUT -H 'X-Consul-Token: {token}' -d 1 http://127.0.0.1:8500/v1/kv/x"
     assert "Permission denied" in lab.on(1, write_key)
     assert token not in lab.on(1, "ps -eo args; journalctl --no-pager -u metrics-gate")
+
+
+def test_an_old_backup_causes_an_alert_until_the_next_one(lab: CommandLine) -> None:
+    metric, alert = "provision_last_backup_seconds", 'ALERTS{alertname="BackupsStopped"}'
+    assert query(lab, f"{metric} or {alert}") == []
+    (password := lab.folder / "password").write_text("example")
+    options = ("--repository", str(lab.folder / "repository"), "--password-file", str(password))
+    lab.run("cluster", "backup", *options, timeout=600)
+    eventually(lambda: len(query(lab, f"time() - {metric} < 3600")) == 3, "all times", interval=5)
+    for number in (1, 2, 3):
+        lab.on(number, "sed -i 's/ .*/ 1000000000/' /var/lib/provision/last-backup")
+    eventually(lambda: query(lab, alert), "the alert begins", interval=5)
+    lab.run("cluster", "backup", *options, timeout=600)
+    eventually(lambda: not query(lab, alert), "the alert ends", interval=5)
 
 
 def test_services_that_are_stopped_or_crash_cause_alerts(lab: CommandLine) -> None:
