@@ -276,7 +276,7 @@ def remove(
 @node_argument
 @click.option("--release", metavar="NAME", help="Debian release of the new machine.")
 @click.option("--force", is_flag=True, help="Replace the node even if it does not respond.")
-@click.option("--no-copy", is_flag=True, help="Do not copy the node's volumes to the new machine.")
+@click.option("--no-copy", is_flag=True, help="Do not copy the node's data to the new machine.")
 @yes_option
 @delete_volumes_option
 @timeout_option
@@ -294,11 +294,11 @@ def replace(
     delete_volumes: bool,
     timeout: float,
 ) -> None:
-    """Destroy a node's machine and create it again, with its volumes.
+    """Destroy a node's machine and create it again, with its data.
 
-    The new node has the same name, role, and labels. Its volumes are copied by way of this machine,
-    and services that use them are down until it has joined. Plain containers and folders that
-    containers mount are not copied. Refuses if the cluster would lose quorum, even with --force.
+    The new node has the same name, role, and labels. Its volumes and mounted folders are copied by
+    way of this machine, and services that use them are down until it has joined. Plain containers
+    are not copied. Refuses if the cluster would lose quorum, even with --force.
 
     If this command is interrupted, run it again to continue.
     """

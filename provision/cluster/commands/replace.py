@@ -1,16 +1,20 @@
-"""Replace a node: create its machine again, with its name, role, labels and volumes."""
+"""Replace a node: create its machine again, with its name, role, labels and data."""
 
 from __future__ import annotations
 
 import dataclasses
 import secrets
 from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from posixpath import normpath
 
+from provision.access.homes import Homes, Layout, data_of, find_copies, read_only
 from provision.access.swarm import answering_manager
-from provision.access.view import Node
+from provision.access.view import NoAnswer, Node
+from provision.agent.docker.images import content_of
 from provision.agent.engine_api import segment
 from provision.cluster.act.steps import Step
 from provision.cluster.commands.bootstrap import bootstrap
@@ -18,7 +22,8 @@ from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
 from provision.cluster.gate.passage import Visit, change
-from provision.cluster.images.names import names_to_save
+from provision.cluster.images.names import names_to_save, plain_name
+from provision.cluster.images.oci import relay
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.removal import forget_certificates, remove_from_clusters
 from provision.cluster.nodes.roles import cluster_state
@@ -27,7 +32,7 @@ from provision.cluster.survey import effects, versions
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look_at_machines
-from provision.cluster.survey.model import Service, Survey
+from provision.cluster.survey.model import Service, Survey, Volume
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm import pins, returning
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, wait_for_moves
@@ -50,7 +55,7 @@ def replace(
     consent: Consent | None = None,
     copy: bool = True,
 ) -> None:
-    """Remove a node, create its machine again, and let it join the cluster with its volumes.
+    """Remove a node, create its machine again, and let it join the cluster with its data.
 
     After an interruption, run the same command again, or run ``up`` and ``bootstrap``.
 
@@ -64,7 +69,7 @@ def replace(
         release: the Debian release of the new machine. None keeps the current one.
         consent: is asked before anything changes. None approves everything except the loss of a
             volume that a service or container uses.
-        copy: carry the volumes over.
+        copy: carry the volumes and mounted folders over.
 
     Raises:
         UsageError: a quorum would be lost, the node does not answer or is an existing server, or
@@ -142,7 +147,7 @@ def _saving(
     wait: float,
     copy: bool,
 ) -> Step:
-    """Return the step that saves the node's volumes, with the effects of the replacement."""
+    """Return the step that saves the node's data, with the effects of the replacement."""
     cluster = operation.cluster
     survey = look_at_machines(cluster, operation.sessions, parts=["engine"], disks=[node.name])
     state = cluster_state(operation)
@@ -158,13 +163,22 @@ def _saving(
     # An old machine that cannot be asked may have newer data than its copy.
     cargo, carried = Cargo(), set(saved.names if saved and saved.has_new_machine else ())
     if is_running and copy and not has_copy:
-        images = _local_images(operation, survey, node)
-        cargo = volume_copy.measure(operation, node, images)
-        carried = set(cargo.sizes)
+        layout = Homes.read(operation.view) if survey.manager else Layout({}, {}, ())
+        mounts = {n: {*data_of(s, disposable=True), *read_only(s)} for n, s in layout.specs.items()}
+        # Homes outlast their stacks, and a node that has left the swarm has lost its containers.
+        paths = set(saved.sources if saved else ()).union(
+            *mounts.values(), *(home.data for home in layout.records.values())
+        )
+        cargo = volume_copy.find_data(operation, node, paths)
+        carried = set(cargo.sources)
+        mounts = {name: carried & set(map(normpath, own)) for name, own in mounts.items()}
+        survey = _with_inputs(operation, survey, node.name, mounts)
+        images = _local_images(layout, survey, node, mounts) | _own_builds(operation, node)
+        cargo = volume_copy.measure(operation, node, images, cargo)
 
     def save(saved: SavedVolumes | None) -> None:
         versions.prepare(cluster, operation.sessions, skip=[node.name] if force else [])
-        if not cargo.volumes:
+        if not (cargo.volumes or cargo.sources or cargo.images):
             if saved and not has_copy:
                 saved.remove()
             return
@@ -174,20 +188,26 @@ def _saving(
         )
         folder = saved_volumes.folder_of(cluster.store, node.name)
         saved = SavedVolumes(folder, mark, state.parts, saved.stopped if saved else [])
+        saved.sources = dict(cargo.sources)
         saved.write()
+
+        def drain() -> None:
+            if cargo.images:
+                _require_layers(folder / volume_copy.IMAGES, node, cargo)
+            _drain(operation, survey, node, carried, wait)
+
         try:
             with convert_no_answer():
-                _drain(operation, survey, node, carried, wait)
-                volume_copy.save(operation, node, cargo, saved)
+                volume_copy.save(operation, node, cargo, saved, drain)
         except MachineError as error:
-            error.hint = (
+            error.hint = (f"{error.hint}. " if error.hint else "") + (
                 f"{node.name} still has its data, but may be drained; run the same command again, "
                 "or `provision bootstrap` to cancel the replacement"
             )
             raise
 
     return Step(
-        f"drain {node.name}, and save the volumes that are kept",
+        f"drain {node.name}, and save the data that is kept",
         partial(save, saved),
         plan(survey, node.name, carried, force=force),
         question=f"Replace {node.name}, and destroy its machine?",
@@ -198,19 +218,23 @@ def plan(survey: Survey, node: str, carried: Collection[str], *, force: bool) ->
     """Return the effects of replacing a node.
 
     Parameters:
-        carried: the names of the volumes that the new machine gets.
+        carried: the volumes and folders that the new machine gets.
     """
-    volumes = [v for v in effects.volumes_on(survey, node) if v.name in carried]
+    volumes = [v for v in effects.volumes_on(survey, node) if normpath(v.name) in carried]
     staying = {service.name for service in _staying(survey, node, carried)}
     is_down = node not in survey.nodes or survey.nodes[node].engine != "running"
-    planned = [effects.volume_effect("keep", v, "copied to the new machine") for v in volumes]
+    remark = "copied to the new machine"
+    planned = [effects.volume_effect("keep", volume, remark) for volume in volumes]
+    others = sorted(set(carried) - {normpath(volume.name) for volume in volumes})
+    planned += [Effect("keep", "folder", path, node, remark) for path in others if path[0] == "/"]
     for effect in effects.of_removal(survey, [node], force=force):
-        if effect.kind == "volume" and effect.name in carried:
+        is_data = effect.kind in ("volume", "folder")
+        if is_data and normpath(effect.name) in carried:
             continue
         if effect.kind == "service" and (effect.name in staying or effect.verb == "stop"):
             details = "it is down until the new machine has joined"
             planned.append(dataclasses.replace(effect, verb="restart", details=details))
-        elif effect.kind == "volume" and effect.loses_data and is_down:
+        elif is_data and effect.loses_data and is_down:
             details = f"{effect.details}; it is copied only if the node and its Docker run"
             planned.append(dataclasses.replace(effect, details=details))
         else:
@@ -223,22 +247,71 @@ def _staying(survey: Survey, node: str, volumes: Collection[str]) -> list[Servic
     names = {
         name
         for volume in effects.volumes_on(survey, node)
-        if volume.name in volumes
+        if normpath(volume.name) in volumes
         for name in volume.services
     }
     return [s for s in survey.services if s.name in names and node in s.running_on]
 
 
-def _local_images(operation: Operation, survey: Survey, node: Node) -> set[str]:
-    """Return the images of the services with a volume on a node, unless a registry has them."""
-    images = set()
-    for service in {name for v in effects.volumes_on(survey, node.name) for name in v.services}:
-        if survey.manager is not None:
-            manager = operation.cluster.node(survey.manager.name)
-            engine = operation.view.engine(manager, f"read service {service}")
-            template = engine.get(f"/services/{segment(service)}")["Spec"]["TaskTemplate"]
-            images.add(str(template["ContainerSpec"]["Image"]))
-    return names_to_save(images)
+def _with_inputs(
+    operation: Operation, survey: Survey, name: str, mounts: Mapping[str, Collection[str]]
+) -> Survey:
+    """Add the read-only and empty folders that keep services on a node, as no other has them."""
+    node, users = survey.nodes[name], dict[str, list[str]]()
+    services = [service for service in survey.services if name in service.running_on]
+    paths = {path for s in services for path in mounts.get(s.name, ()) if path.startswith("/")}
+    copies = find_copies(operation.view, paths)
+    listed = {(normpath(v.name), service) for v in node.volumes for service in v.services}
+    for service in services:
+        for path in sorted(mounts.get(service.name, ())):
+            holders = {other for other in service.allowed_on if path in copies.get(other, ())}
+            if holders == {name} and (path, service.name) not in listed:
+                users.setdefault(path, []).append(service.name)
+    inputs = (Volume(path, name, "bind", services=tuple(users[path])) for path in users)
+    node = dataclasses.replace(node, volumes=(*node.volumes, *inputs))
+    return dataclasses.replace(survey, nodes={**survey.nodes, name: node})
+
+
+def _local_images(
+    layout: Layout, survey: Survey, node: Node, mounts: Mapping[str, Collection[str]]
+) -> set[str]:
+    """Return the images of the services with data on a node, unless a registry has them."""
+    names = {name for v in effects.volumes_on(survey, node.name) for name in v.services}
+    specs = [spec for name, spec in layout.specs.items() if name in names or mounts[name]]
+    return names_to_save(spec["TaskTemplate"]["ContainerSpec"]["Image"] for spec in specs)
+
+
+def _own_builds(operation: Operation, node: Node) -> set[str]:
+    """Return the builds of deployments that no other manager could send for a rollback."""
+
+    def tags(holder: Node) -> set[str]:
+        rows = operation.view.engine(holder, "list its images").get("/images/json")
+        return {tag for row in rows for tag in row.get("RepoTags") or () if "-" in tag}
+
+    names, engine = tags(node), operation.view.engine(node, "read an image")
+    for manager in operation.view.managers:
+        if names and manager.name != node.name:
+            with suppress(NoAnswer):
+                names -= tags(manager)
+    contents = {name: content_of(engine.get(f"/images/{segment(name)}/json")) for name in names}
+    return {name for name in names if plain_name(name, contents[name]) != name}
+
+
+def _require_layers(archive: Path, node: Node, cargo: Cargo) -> None:
+    """Raise MachineError if `docker save` has omitted layers, which it does without an error."""
+
+    def checked() -> Iterator[bytes]:
+        with archive.open("rb") as file:
+            if not (yield from relay(file.read, len(set(map(content_of, cargo.images.values()))))):
+                raise MachineError(
+                    f"its image store lacks layers of at least one of {', '.join(cargo.images)}",
+                    host=node.name,
+                    hint="run `provision image push --force` with a complete copy, or `provision "
+                    f"ssh {node.name} docker rmi --force IMAGE` if a registry has the image",
+                )
+
+    for _ in checked():
+        pass
 
 
 def _drain(
@@ -272,6 +345,7 @@ def _drain(
         Slot.of(fate.task)
         for fate in fates(survey, node.name)
         if fate.verb == "move" and fate.task.is_running and fate.task.mode == "Replicated"
+        if fate.task.service not in homes
     ]
     if reasons := wait_for_moves(
         operation, manager, node, identity, moving, wait, until_empty=True
@@ -286,6 +360,6 @@ def _destroy(operation: Operation, node: Node, saved: SavedVolumes | None) -> No
     cluster.endpoints.pop(node.name, None)
     cluster.save()
     if saved is not None:
-        saved.has_new_machine = True
+        saved.has_new_machine, saved.has_room = True, False
         saved.write()
     operation.progress(f"{node.name}: destroyed")

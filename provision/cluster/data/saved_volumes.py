@@ -1,8 +1,7 @@
-"""The copy of a node's volumes that stays on this machine while the node is replaced.
+"""The copy of a node's volumes and folders that stays on this machine while the node is replaced.
 
-The folder ``replacing/NODE`` in the cluster's directory has a tar file per volume, and
-``record.json``. From the destruction of the old machine until the volumes are on the new one, this
-is the only copy of the data.
+The folder ``replacing/NODE`` in the cluster's directory has archives and ``record.json``. From the
+destruction of the old machine until the data is on the new one, this is its only copy.
 """
 
 from __future__ import annotations
@@ -10,7 +9,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import shutil
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,19 @@ from provision.cluster.survey.changes import Effect
 from provision.errors import DataError
 from provision.machines.store import ClusterStore
 
+FORMAT = 2
+"""A record without a number has format 1, with an archive per volume and no ``sources``."""
+
 _RECORD = "record.json"
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """A volume or folder: its real path, the bytes that it adds, and the tokens of its homes."""
+
+    path: str
+    size: int
+    tokens: Sequence[str] = ()
 
 
 @dataclass(slots=True)
@@ -35,6 +46,8 @@ class SavedVolumes:
             whole copy is verified.
         archives: the SHA-256 of each file in the folder.
         has_new_machine: whether the old machine is known to be destroyed.
+        sources: the volumes and folders whose files are copied.
+        has_room: whether they fit on the new machine. Later, an interrupted copy uses that room.
     """
 
     folder: Path
@@ -44,6 +57,8 @@ class SavedVolumes:
     volumes: list[dict[str, Any]] = field(default_factory=list)
     archives: dict[str, str] = field(default_factory=dict)
     has_new_machine: bool = False
+    sources: dict[str, Source] = field(default_factory=dict)
+    has_room: bool = False
 
     @property
     def node(self) -> str:
@@ -56,18 +71,18 @@ class SavedVolumes:
 
     @property
     def names(self) -> list[str]:
-        """Return the volumes whose files are in the copy."""
-        return [v["Name"] for v in self.volumes if archive_name(v["Name"]) in self.archives]
+        """Return the volumes and folders whose files are in the copy."""
+        return list(self.sources) if self.archives else []
 
-    def write(self) -> None:
-        """Save the record, and delete the files that it does not list."""
-        fields = dataclasses.asdict(self)
+    def write(self, keep: Collection[str] = ()) -> None:
+        """Save the record, and delete the files that neither it nor ``keep`` lists."""
+        fields = {"format": FORMAT, **dataclasses.asdict(self)}
         del fields["folder"]
         self.folder.parent.mkdir(mode=0o700, exist_ok=True)
         self.folder.mkdir(mode=0o700, exist_ok=True)
         whole_file.write(self.folder / _RECORD, json.dumps(fields, indent=2), durable=True)
         for file in self.folder.iterdir():
-            if file.name not in (_RECORD, *self.archives):
+            if file.name not in (_RECORD, *self.archives, *keep):
                 file.unlink()
 
     def remove(self) -> None:
@@ -76,7 +91,7 @@ class SavedVolumes:
 
 
 def archive_name(volume: str) -> str:
-    """Return the name of a volume's archive."""
+    """Return the name of a volume's archive in format 1."""
     return f"volume-{volume}.tar"
 
 
@@ -88,14 +103,26 @@ def read(store: ClusterStore, node: str) -> SavedVolumes | None:
     """Return the unfinished replacement of a node, if there is one.
 
     Raises:
-        DataError: its record is damaged.
+        DataError: its record is damaged, or has a later format.
     """
     folder = folder_of(store, node)
     try:
-        return SavedVolumes(folder, **json.loads((folder / _RECORD).read_bytes()))
+        fields = dict(json.loads((folder / _RECORD).read_bytes()))
+        if (number := fields.pop("format", 1)) > FORMAT:
+            raise DataError(
+                f"{folder / _RECORD} was written by a later version: format {number}; this "
+                f"version reads format {FORMAT}",
+                hint=f"upgrade provision to finish the replacement of {node}",
+            )
+        sources = {name: Source(**row) for name, row in dict(fields.pop("sources", {})).items()}
+        saved = SavedVolumes(folder, **fields, sources=sources)
+        for name in (volume["Name"] for volume in saved.volumes):
+            if (file := folder / archive_name(name)).name in saved.archives:
+                sources[name] = Source("", file.stat().st_size if file.exists() else 0)
+        return saved
     except FileNotFoundError:
         return None
-    except (OSError, ValueError, TypeError) as error:
+    except (OSError, ValueError, TypeError, KeyError) as error:
         raise DataError(
             f"{folder / _RECORD} cannot be read: {error}",
             hint=f"move {folder} to a safe place, because its tar files may be the only copy of "
@@ -114,7 +141,7 @@ def of_removal(store: ClusterStore, nodes: Collection[str] | None = None) -> lis
     return [
         Effect(
             "delete",
-            "volume",
+            "folder" if name.startswith("/") else "volume",
             name,
             saved.node,
             f"`provision node replace {saved.node}` has saved it in {saved.folder}, and restores "

@@ -1,24 +1,29 @@
-"""Copy a node's volumes to this machine, and from there to the node's new machine."""
+"""Choose the data that a replaced node keeps, and send it through ``archives`` in both ways."""
 
 from __future__ import annotations
 
 import hashlib
 import os
+import posixpath
 import re
 import shlex
 import shutil
-from collections.abc import Collection, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from provision import whole_file
+from provision.access.homes import on_node
 from provision.access.view import NoAnswer, Node
 from provision.agent import data
+from provision.agent.data_extraction import extract
 from provision.agent.engine_api import segment
-from provision.cluster.data import saved_volumes
-from provision.cluster.data.saved_volumes import SavedVolumes, archive_name
+from provision.agent.survey.stored import may_hold_data
+from provision.cluster.data import archives, saved_volumes
+from provision.cluster.data.saved_volumes import SavedVolumes, Source, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import pins
 from provision.cluster.swarm.state import data_root, stream
@@ -26,29 +31,35 @@ from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 from provision.waiting import attempts
 
-IMAGES = "images.tar"
+DATA, IMAGES = "data.tar", "images.tar"
 MARKS = "homes.tar"
+"""The marks of homes in format 1."""
 
 STOP_TIMEOUT = 120.0
-"""Seconds to wait until no container uses the volumes anymore."""
+"""Seconds to wait until no container writes to the data."""
 
-_VOLUME_NAME = re.compile(r"[a-zA-Z0-9][\w.-]{0,200}", re.ASCII)
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 _TASK_LABEL = "com.docker.swarm.task.id"
 _RESERVE = 64 << 20
 """Bytes that have to remain free on a disk."""
 
-_TAR = shlex.join(data.TAR)
-# tar adds headers and padding to each file. du fails if a file vanishes, but prints the total.
-_SIZE_SCRIPT = """
-set -- $(du -sB1 "$1" 2>/dev/null | cut -f1) $(du -s --inodes "$1" 2>/dev/null | cut -f1)
-echo $(($1 + $2 * 2048))
-"""
-# The lock waits for the transfer of a killed command.
-_UNPACK_SCRIPT = f"""
-exec 9>/run/provision-volumes.lock; flock 9
-rm -rf "$1"; mkdir "$1"; {_TAR} -C "$1" -xpf -
-"""
+_OF_THE_MACHINE = re.compile(
+    r"""/(root | home(/[^/]+)? | usr(/local(/s?bin)?)? | var(/(lib|cache|spool|tmp))?)
+    | /etc/ssl(/certs(/ca-certificates\.crt)?)?
+    | /(boot | s?bin | (usr/)?lib\w+ | (root|home/[^/]+)/\.ssh | usr/local/bin/consul
+        | var/lib/(apt|consul|containerd|dbus|dpkg|provision|systemd)
+        | etc/(passwd|group|g?shadow|sudoers|pam|security|ssh|systemd|udev|default|fstab|network
+            |nsswitch|apt|os-release|debian_version|docker|containerd|consul|provision)(\.d|\.conf)?
+    )(/.*)?""",
+    re.VERBOSE,
+)
+"""Paths that may hold data, but of which the new machine needs its own version."""
+
+# Unlike ``examine``, du has no time limit and skips the holes of files. It fails if a file
+# vanishes, but prints the total.
+_USAGE = 'for p; do for unit in -B1 --inodes; do du -s $unit "$p" | cut -f1 | head -1; done; done'
+_FREE = """for p; do p=/$p; until [ -e "${p:=/}" ]; do p=${p%/*}; done
+df -B1 --output=avail,target "$p" | tail -1; done"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,68 +68,77 @@ class Cargo:
 
     Parameters:
         volumes: the volumes to create again, as the Engine describes them.
-        sizes: the bytes of each volume whose files are copied.
-        images: the bytes of each image to copy.
+        sources: the volumes and folders whose files are copied.
+        images: the images to copy by name, as the Engine describes them.
     """
 
     volumes: Sequence[Mapping[str, Any]] = ()
-    sizes: Mapping[str, int] = field(default_factory=dict)
-    images: Mapping[str, int] = field(default_factory=dict)
+    sources: Mapping[str, Source] = field(default_factory=dict)
+    images: Mapping[str, dict[str, Any]] = field(default_factory=dict)
 
 
-def measure(operation: Operation, node: Node, images: Collection[str]) -> Cargo:
-    """Find the volumes that can be carried over, without changing anything.
-
-    Parameters:
-        images: the images to copy, if the node has them.
-
-    Raises:
-        UsageError: this machine has no room for the copy.
-        NoAnswer: the node's Engine does not answer.
-    """
+def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Cargo:
+    """Return a node's volumes, its mounted folders, and those of ``paths``. Raises NoAnswer."""
     engine = operation.view.engine(node, "list its volumes")
-    temporary = _temporary_volumes(operation, node)
-    volumes = [
-        row
-        for row in engine.get("/volumes").get("Volumes") or ()
-        if row["Driver"] == "local"
-        and _VOLUME_NAME.fullmatch(row["Name"])  # It becomes part of a file name on this machine.
-        and row["Name"] not in temporary
-    ]
-    sizes = {
-        row["Name"]: int(_shell(operation, node, _SIZE_SCRIPT, row["Mountpoint"]))
-        for row in volumes
-        if "device" not in (row.get("Options") or {})  # Its files are somewhere else.
-    }
-    image_sizes = {}
-    for image in images:
+    folders, temporary = {data.STACK_FOLDERS, *paths}, set()
+    for row in engine.get("/containers/json", {"all": True}):
+        mounts = row.get("Mounts") or ()
+        folders |= {mount["Source"] for mount in mounts if mount["Type"] == "bind"}
+        anonymous = {m["Name"] for m in mounts if _ANONYMOUS.fullmatch(m.get("Name", ""))}
+        if anonymous and (  # Docker deletes these along with a task or `run --rm`.
+            _TASK_LABEL in (row.get("Labels") or {})
+            or engine.get(f"/containers/{segment(row['Id'])}/json")["HostConfig"].get("AutoRemove")
+        ):
+            temporary |= anonymous
+    rows = engine.get("/volumes").get("Volumes") or ()
+    volumes = [row for row in rows if row["Driver"] == "local" and row["Name"] not in temporary]
+    return Cargo(volumes, _sources(operation, node, volumes, folders))
+
+
+def measure(
+    operation: Operation, node: Node, images: Collection[str], cargo: Cargo | None = None
+) -> Cargo:
+    """Add the images that a node has to its data. Raises UsageError if there is no room here."""
+    cargo = cargo or find_data(operation, node)
+    engine, details = operation.view.engine(node, "read an image"), {}
+    for image in sorted(images):
         with suppress(NoAnswer):  # The node lacks it.
-            image_sizes[image] = int(engine.get(f"/images/{segment(image)}/json")["Size"])
+            details[image] = engine.get(f"/images/{segment(image)}/json")
     store = operation.cluster.store
-    needed = sum(sizes.values()) + sum(image_sizes.values())
+    needed = sum({row["Id"]: int(row["Size"]) for row in details.values()}.values())
+    needed += sum(source.size for source in cargo.sources.values())
     earlier_files = saved_volumes.folder_of(store, node.name).glob("*")
     free = shutil.disk_usage(store.directory).free + sum(f.stat().st_size for f in earlier_files)
     if needed and needed + _RESERVE > free:
         raise UsageError(
-            f"nothing was changed, because the volumes of {node.name} need "
+            f"nothing was changed, because the data of {node.name} needs "
             f"{_megabytes(needed + _RESERVE)} in {store.directory}, which has {_megabytes(free)}",
             hint="free space on this machine, or remove the volumes that you no longer need",
         )
-    return Cargo(volumes, sizes, image_sizes)
+    return Cargo(cargo.volumes, cargo.sources, details)
 
 
-def _temporary_volumes(operation: Operation, node: Node) -> set[str]:
-    """Return the anonymous volumes that Docker deletes along with a task or `run --rm`."""
-    engine = operation.view.engine(node, "list its containers")
-    names: set[str] = set()
-    for row in engine.get("/containers/json", {"all": True}):
-        anonymous = set(filter(_ANONYMOUS.fullmatch, _mounted(row)))
-        if anonymous and (
-            _TASK_LABEL in (row.get("Labels") or {})
-            or engine.get(f"/containers/{segment(row['Id'])}/json")["HostConfig"].get("AutoRemove")
-        ):
-            names |= anonymous
-    return names
+def _sources(
+    operation: Operation, node: Node, volumes: Sequence[Mapping[str, Any]], folders: Collection[str]
+) -> dict[str, Source]:
+    """Return the volumes and folders that are on the node's disks, and no part of its system."""
+    root, options = data_root(operation, node), {v["Name"]: v.get("Options") or {} for v in volumes}
+
+    def is_data(path: str) -> bool:
+        is_dockers = data.is_in(path, root) or data.is_in(root, path)
+        return may_hold_data(path) and not (is_dockers or _OF_THE_MACHINE.fullmatch(path))
+
+    paths = {posixpath.normpath(path) for path in folders if path.startswith("/")}
+    names = [*options, *sorted(filter(is_data, paths))]
+    copies = on_node(operation.view, node, "examine", names, False)
+    real = {s: copies[s]["path"] for s in names if s in copies and copies[s].get("is_local", True)}
+    own = [real[name] for name in options if name in real and "device" not in options[name]]
+    real = {s: path for s, path in real.items() if is_data(path) or data.innermost(path, own)}
+    tops = sorted({p for p in real.values() if not data.innermost(p, set(real.values()) - {p})})
+    numbers = map(int, _shell(operation, node, _USAGE, *tops).split())
+    # tar adds headers and padding to each file.
+    sizes = {path: next(numbers) + 2048 * next(numbers) for path in tops}
+    return {s: Source(path, sizes.pop(path, 0)) for s, path in real.items()}
 
 
 def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
@@ -132,73 +152,77 @@ def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
     return saved.has_new_machine
 
 
-def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) -> None:
-    """Stop the containers that use volumes, then copy the volumes and verify the copy.
-
-    The node has to be drained.
+def save(
+    operation: Operation,
+    node: Node,
+    cargo: Cargo,
+    saved: SavedVolumes,
+    drain: Callable[[], None] = lambda: None,
+) -> None:
+    """Copy the images, call ``drain``, stop the other writers, and copy and verify the data.
 
     Raises:
-        MachineError: a step failed. The volumes on the node are unchanged.
+        MachineError: a step failed. The data on the node is unchanged.
     """
-    _stop_writers(operation, node, cargo, saved)
-    archives = {}
-    for row in cargo.volumes:
-        if (name := row["Name"]) in cargo.sizes:
-            size = _megabytes(cargo.sizes[name])
-            operation.progress(f"{node.name}: saving volume {name} ({size})")
-            file, folder = saved.folder / archive_name(name), shlex.quote(row["Mountpoint"])
-            command = f"{_TAR} --format=posix --sparse -C {folder} -cf - ."
-            archives[file.name] = _download(operation, node, command, file)
-            _compare(operation, node, file, row["Mountpoint"])
-    folder = f"{data_root(operation, node)}/volumes"
-    if marks := _shell(
-        operation, node, f'cd "$1"; ls -d */{data.MARK}* 2>/dev/null || true', folder
-    ):
-        command = shlex.join(["tar", "-C", folder, "-cf", "-", "--", *marks.split()])
-        archives[MARKS] = _download(operation, node, command, saved.folder / MARKS)
+    digests, names = {}, list(cargo.sources)
     if cargo.images:
         command = shlex.join(["docker", "save", "--", *cargo.images])
-        archives[IMAGES] = _download(operation, node, command, saved.folder / IMAGES)
-    if writers := _writers(operation, node, cargo.sizes):
+        digests[IMAGES] = _store(
+            saved, IMAGES, lambda f: stream(operation, node, command, stdout=f)
+        )
+    drain()
+    _stop_writers(operation, node, saved, names)
+
+    def pack(file: IO[bytes]) -> None:
+        size = _megabytes(sum(source.size for source in cargo.sources.values()))
+        operation.progress(f"{node.name}: saving volumes and folders ({size})")
+        archives.pack(operation.cluster, node.name, names, file, operation.progress)
+        file.seek(0)
+        extract(file, {})  # This reads every entry as the new machine will, and keeps none.
+
+    if names:
+        digests[DATA] = _store(saved, DATA, pack)
+    if writers := _writers(operation, node, names):
         raise MachineError(f"{_names(writers)} started during the copy", host=node.name)
     saved.volumes = [
         {"Name": row["Name"], "Labels": row.get("Labels"), "DriverOpts": row.get("Options")}
         for row in cargo.volumes
     ]
-    saved.archives = archives
+    # A deployment may have marked the data since the plan.
+    copies = on_node(operation.view, node, "examine", names, False)
+    for name, source in cargo.sources.items():
+        saved.sources[name] = Source(copies[name]["path"], source.size, copies[name]["tokens"])
+    saved.archives = digests
     saved.write()
 
 
-def _stop_writers(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) -> None:
-    writers = _writers(operation, node, cargo.sizes)
-    if plain := [row for row in writers if _TASK_LABEL not in (row.get("Labels") or {})]:
-        identities = [row["Id"] for row in plain]
+def _stop_writers(operation: Operation, node: Node, saved: SavedVolumes, names: list[str]) -> None:
+    if plain := [row for row in _writers(operation, node, names) if not row["service"]]:
+        identities = [row["id"] for row in plain]
         saved.stopped = sorted({*saved.stopped, *identities})
-        saved.write()
+        saved.write(keep=[IMAGES])
         _shell(operation, node, 'docker stop -- "$@"', *identities)
         operation.progress(f"{node.name}: stopped {_names(plain)}")
     for _ in attempts(STOP_TIMEOUT):
-        if not (writers := _writers(operation, node, cargo.sizes)):
+        if not (writers := _writers(operation, node, names)):
             return
     raise MachineError(f"{_names(writers)} did not stop in {STOP_TIMEOUT:g} s", host=node.name)
 
 
-def _download(operation: Operation, node: Node, command: str, file: Path) -> str:
-    """Write a command's output to the disk, and return its SHA-256."""
-    with whole_file.replacing(file) as temporary, temporary.open("wb") as target:
-        stream(operation, node, command, stdout=target)
-        os.fsync(target.fileno())
+def _store(saved: SavedVolumes, name: str, write: Callable[[IO[bytes]], object]) -> str:
+    """Write an archive to the disk, and return its SHA-256."""
+    file = saved.folder / name
+    try:
+        with whole_file.replacing(file) as temporary, temporary.open("w+b") as target:
+            write(target)
+            os.fsync(target.fileno())
+    except OSError as error:
+        raise MachineError(f"cannot save {file}: {error}", host=saved.node) from error
     return _digest(file)
 
 
-def _compare(operation: Operation, node: Node, file: Path, folder: str) -> None:
-    """Raise MachineError unless a folder has an archive's files, with their owners and modes."""
-    with file.open("rb") as source:
-        stream(operation, node, f"{_TAR} -C {shlex.quote(folder)} -df -", stdin=source)
-
-
 def put_back(operation: Operation) -> None:
-    """Put the saved volumes of replaced nodes on their new machines, and delete the copy.
+    """Put the saved data of replaced nodes on their new machines, and delete the copy.
 
     Call this before such a node joins the swarm.
 
@@ -221,11 +245,11 @@ def put_back(operation: Operation) -> None:
                 _unpack_all(operation, node, saved)
         except MachineError as error:
             raise MachineError(
-                f"cannot restore its volumes, whose copy stays in {saved.folder}: {error.message}",
+                f"cannot restore its data, whose copy stays in {saved.folder}: {error.message}",
                 host=node.name,
                 hint=error.hint or "run the same command again",
             ) from error
-        saved.volumes, saved.archives = [], {}
+        saved.volumes, saved.archives, saved.sources = [], {}, {}
         saved.write()
         if "swarm" not in saved.parts:
             saved.remove()
@@ -256,68 +280,74 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
             raise MachineError(
                 f"{name} is missing or damaged",
                 hint=f"move {saved.folder} elsewhere to continue without it, and unpack its intact "
-                "files with tar",
+                "files with `tar --ignore-zeros`",
             )
-    engine = operation.view.engine(node, "create a volume")
-    for volume in saved.volumes:
-        name = volume["Name"]
-        engine.post("/volumes/create", volume)
-        if archive_name(name) in saved.archives:
-            folder = str(engine.get(f"/volumes/{segment(name)}")["Mountpoint"])
-            _unpack(operation, node, name, saved.folder / archive_name(name), folder)
-            operation.progress(f"{node.name}: restored volume {name}")
-    if MARKS in saved.archives:
-        with (saved.folder / MARKS).open("rb") as source:
-            folder = shlex.quote(f"{data_root(operation, node)}/volumes")
-            stream(operation, node, f"tar -C {folder} -xf - && sync -f {folder}", stdin=source)
     if IMAGES in saved.archives:
-        with (saved.folder / IMAGES).open("rb") as source:
-            stream(operation, node, "docker load --quiet", stdin=source)
-
-
-def _unpack(operation: Operation, node: Node, volume: str, file: Path, folder: str) -> None:
-    """Fill an empty volume in one step, so that it is never half restored."""
-    conflict = MachineError(
-        f"volume {volume} on the new machine is in use or has other data",
-        hint=f"stop its containers, save what it holds and remove it with `provision ssh "
-        f"{node.name} docker volume rm {volume}`; then run the same command again",
-    )
-    if _writers(operation, node, [volume]):
-        raise conflict
-    if _shell(operation, node, 'ls -A "$1" | head -1', folder):
-        try:  # An interrupted run may have restored it.
-            _compare(operation, node, file, folder)
-        except MachineError as error:
-            raise conflict from error
+        with (saved.folder / IMAGES).open("rb") as file:
+            stream(operation, node, "docker load --quiet", stdin=file)
+    for volume in saved.volumes:
+        operation.view.engine(node, "create a volume").post("/volumes/create", volume)
+    if not (names := saved.names):
         return
-    staging = f"{folder}.provision"
-    script = 'rm -rf "$2"; df -B1 --output=avail "$1" | tail -1'
-    free, needed = int(_shell(operation, node, script, folder, staging)), file.stat().st_size
-    if needed + _RESERVE > free:
+    if users := on_node(operation.view, node, "users", names):
         raise MachineError(
-            f"volume {volume} needs {_megabytes(needed + _RESERVE)}, and {_megabytes(free)} are "
-            "free on the new machine",
-            hint="free space on its disk or enlarge it, and run the same command again",
+            f"its place on the new machine is in use by {_names(users)}",
+            hint="stop these containers, and run the same command again",
         )
-    with file.open("rb") as source:
-        command = shlex.join(["sh", "-ec", _UNPACK_SCRIPT, "sh", staging])
-        stream(operation, node, command, stdin=source)
-    _compare(operation, node, file, staging)
-    _shell(operation, node, 'sync -f "$1"; mv -T "$1" "$2"; sync -f "$2"', staging, folder)
+    if not saved.has_room:
+        _require_room(operation, node, saved.sources)
+        saved.has_room = True
+        saved.write()
+    if DATA in saved.archives:
+        paths = {name: source.path for name, source in saved.sources.items()}
+        with (saved.folder / DATA).open("rb") as file:
+            archives.unpack_all(operation.cluster, node.name, paths, {}, file, operation.progress)
+        archives.switch(operation, node.name, names)
+    else:
+        _unpack_format_1(operation, node, saved)
+    for name, source in saved.sources.items():
+        for token in source.tokens:
+            on_node(operation.view, node, "mark", {name: {}}, token)
+        kind = "folder" if name.startswith("/") else "volume"
+        operation.progress(clean(f"{node.name}: restored {kind} {name}"))
 
 
-def _writers(operation: Operation, node: Node, volumes: Collection[str]) -> list[dict[str, Any]]:
-    """Return the running containers that mount one of the volumes."""
-    rows = operation.view.engine(node, "list its containers").get("/containers/json")
-    return [row for row in rows if any(name in volumes for name in _mounted(row))]
+def _unpack_format_1(operation: Operation, node: Node, saved: SavedVolumes) -> None:
+    """Unpack the plain tar files of a replacement that 0.5.0 or an earlier release has begun."""
+    archives.switch(operation, node.name, saved.names, empty=True)
+    volumes = f"{data_root(operation, node)}/volumes"
+    folders = {archive_name(name): f"{volumes}/{name}/_data" for name in saved.names}
+    script = f'rm -rf "$0.provision"; {shlex.join(data.TAR)} -C "$0" -xpf -; sync -f "$0"'
+    for name, folder in (folders | {MARKS: volumes}).items():
+        if name in saved.archives:
+            with (saved.folder / name).open("rb") as file:
+                stream(operation, node, shlex.join(["sh", "-ec", script, folder]), stdin=file)
 
 
-def _mounted(container: Mapping[str, Any]) -> list[str]:
-    return [mount["Name"] for mount in container.get("Mounts") or () if mount["Type"] == "volume"]
+def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source]) -> None:
+    copies, needed = on_node(operation.view, node, "examine", list(sources), False), Counter[str]()
+    paths = [
+        copies[s]["path"] if "tokens" in copies.get(s, ()) else sources[s].path for s in sources
+    ]
+    lines = _shell(operation, node, _FREE, *paths).splitlines()
+    for source, line in zip(sources.values(), lines, strict=True):
+        free, disk = line.split(maxsplit=1)
+        needed[disk] += source.size
+        if needed[disk] + _RESERVE > int(free):
+            raise MachineError(
+                f"it needs at least {_megabytes(needed[disk] + _RESERVE)} in {clean(disk)}, and "
+                f"{_megabytes(int(free))} are free on the new machine",
+                hint="free space on its disk or enlarge it, and run the same command again",
+            )
 
 
-def _names(containers: Sequence[Mapping[str, Any]]) -> str:
-    return clean(", ".join(f"container {row['Names'][0].lstrip('/')}" for row in containers))
+def _writers(operation: Operation, node: Node, sources: list[str]) -> list[dict[str, Any]]:
+    users = on_node(operation.view, node, "users", sources, ["running", "paused", "restarting"])
+    return [user for user in users if user["writes"]]
+
+
+def _names(users: Sequence[Mapping[str, Any]]) -> str:
+    return clean(", ".join(f"container {user['name']}" for user in users))
 
 
 def _shell(operation: Operation, node: Node, script: str, *arguments: str) -> str:

@@ -115,7 +115,7 @@ def test_a_new_machine_gets_the_last_write_of_every_volume(lab):
 
 
 def test_an_interrupted_replacement_continues_and_guards_the_only_copy(shop):
-    for step in ("ssh tar .* -cf", "destroy", "create lab-node-2"):
+    for step in (" pack ", "destroy", "create lab-node-2"):
         with shop.at(step):
             shop.run(REPLACE, 1)
         if step == "destroy":
@@ -124,7 +124,7 @@ def test_an_interrupted_replacement_continues_and_guards_the_only_copy(shop):
     shop.refuse("down --forget --yes", "the only copy")
     assert "has saved it" in shop.run("down --check")
     shop.run("node remove 3 --yes")
-    with shop.at("-xpf"):
+    with shop.at(" unpack "):
         shop.run(REPLACE, 1)
     shop[2].answers = False
     with shop.at("play swarm"):
@@ -145,7 +145,7 @@ def test_the_copy_of_a_machine_that_has_died_since_is_kept(shop):
 
 def test_a_writer_during_the_copy_stops_a_replacement_which_can_be_canceled(shop):
     shop[2].start("container", "own")
-    with shop.at("ls -d", lambda: shop[2].start("late", "own")):
+    with shop.at(" pack ", lambda: shop[2].start("late", "own")):
         assert "started during the copy" in shop.run(REPLACE, 1)
     shop.run("bootstrap")
     assert (shop.place("shop_db"), shop.place("container")) == (2, 2)
@@ -154,13 +154,11 @@ def test_a_writer_during_the_copy_stops_a_replacement_which_can_be_canceled(shop
 
 
 def test_the_copy_stays_until_the_new_machine_has_all_of_it(shop):
-    def damage():
-        for file in shop[2].root.rglob("_data.provision/*"):
-            file.write_text("damaged")
-
-    with shop.at("-df", damage):
+    with shop.at("'switch'"):
         assert "copy stays" in shop.run(REPLACE, 1)
     assert not shop[2].rows("data")
+    with shop.at("'mark'"):
+        assert "copy stays" in shop.run(REPLACE, 1)
     with shop.at("play swarm"):
         shop.run("bootstrap", 1)
     assert shop[2].rows("data") == shop.written["data"]

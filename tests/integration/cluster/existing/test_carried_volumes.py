@@ -35,16 +35,30 @@ mkdir 'a b'; echo secret > 'a b/-file'; ln 'a b/-file' hard; ln -s /nowhere soft
 truncate -s 64M sparse; echo end >> sparse
 python3 -c 'import os; os.setxattr("hard", "user.note", b"kept")'
 chown -h 4711:4712 . hard soft; chmod 2750 .; chmod 4710 hard
+mkdir -p /srv/bound /srv/uploads /etc/shop; echo bound > /srv/bound/file; echo key > /etc/shop/key
+docker volume create --opt type=none --opt o=bind --opt device=/srv/bound bound
 """
 
 DESCRIBE = """
 set -e
-docker volume inspect --format '{{.Name}} {{json .Labels}} {{json .Options}}' files scratch
+docker volume inspect --format '{{.Name}} {{json .Labels}} {{json .Options}}' files scratch bound
+cat /srv/bound/file /etc/shop/key /srv/uploads/first /srv/provision-stacks/shop/state/first
+stat -c '%n %a' /srv/provision-stacks /srv/provision-stacks/shop/state
 cd /var/lib/docker/volumes/files/_data
 find . -printf '%p %y %U:%G %m %n %T@ %l\\n' | sort
 cksum hard sparse
 test $(du -k sparse | cut -f1) -lt 1024
 python3 -c 'import os; print(os.getxattr("hard", "user.note"))'
+"""
+
+SHOP = f"""
+services:
+  app:
+    image: {IMAGE}
+    command: [sh, -c, "trap exit TERM; for f in /a/first /b/first; do [ -e $$f ] || hostname > $$f;
+      done; sleep 9999 & wait"]
+    volumes: [/srv/uploads:/a, ./state:/b, /etc/shop/key:/key:ro, /etc/passwd:/users:ro]
+    deploy: {{endpoint_mode: dnsrr, placement: {{constraints: [node.role==worker]}}}}
 """
 
 
@@ -100,13 +114,13 @@ def assert_db_continues(lab: CommandLine, lines: int) -> None:
 def test_replace_names_what_it_cannot_carry_and_needs_an_option_to_lose_it(
     lab: CommandLine,
 ) -> None:
-    lab.on(2, "mkdir /srv/site; touch /srv/site/x")
-    lab.on(2, f"docker create --name site -v /srv/site:/s {IMAGE}")
+    lab.on(2, f"docker create --name site -v /srv/bound:/s -v /root:/r {IMAGE}")
     refused = lab.run("node", "replace", "2", "--yes", expect=2)
     assert f"be kept: volume db_data on {lab.node(2)} (used by service db;" in refused.stdout
     assert "will restart: service db" in refused.stdout
     assert "will be deleted: container plain" in refused.stdout
-    assert "folder /srv/site" in refused.stderr
+    assert "be kept: folder /srv/bound" in refused.stdout
+    assert "folder /root" in refused.stderr
     assert "--delete-volumes" in refused.stderr
     lab.on(2, "docker rm site")
     assert "volume db_data" in lab.run("node", "replace", "2", "-y", "--no-copy", expect=2).stderr
@@ -124,6 +138,8 @@ def test_bootstrap_cancels_a_replacement_that_was_killed_during_the_copy(lab: Co
 
 
 def test_a_killed_replace_ends_with_the_same_volumes_on_the_new_machine(lab: CommandLine) -> None:
+    (lab.folder / "compose.yaml").write_text(SHOP)
+    lab.run("deploy", "stack", "shop")
     description = lab.on(2, DESCRIBE)
     lines = {name: lines_written(partial(lab.on, 2), name) for name in ("db", "plain")}
     lab.on(1, f"docker rmi {IMAGE}")  # Only the old machine has the service's image now.
@@ -134,7 +150,9 @@ def test_a_killed_replace_ends_with_the_same_volumes_on_the_new_machine(lab: Com
 
     lab.run("node", "replace", "2", "--yes")
     lab.on(2, "test ! -e /root/old")
+    eventually(lambda: writer_node(partial(lab.on, 1), "shop_app"), "shop_app runs at its home")
     assert lab.on(2, DESCRIBE) == description
+    assert not lab.on(2, "find /etc /srv /var/lib/docker/volumes -name '*.provision-*'").strip()
     assert lines_written(partial(lab.on, 2), "plain") >= lines["plain"] > 0
     assert_db_continues(lab, lines["db"])
 
@@ -147,7 +165,9 @@ def test_restore_recognizes_a_consul_snapshot(lab: CommandLine) -> None:
 
 
 def test_restore_starts_a_task_on_the_node_with_its_data(lab: CommandLine) -> None:
+    engine = lab.on(1, "pidof dockerd")
     lab.run("swarm", "backup", "s.tar.gz")
+    assert lab.on(1, "pidof dockerd") == engine
     for number in (2, 1):
         lab.on(number, "docker swarm leave --force")
     lines = lines_written(partial(lab.on, 2), "db")
@@ -155,4 +175,5 @@ def test_restore_starts_a_task_on_the_node_with_its_data(lab: CommandLine) -> No
     assert f"service db runs with its data on {lab.node(2)}" in output
     assert_db_continues(lab, lines)
     rows = json.loads(lab.run("node", "ls", "--json").stdout)
-    assert [(row["availability"], row["labels"]) for row in rows] == [("active", {})] * 2
+    assert [row["availability"] for row in rows] == ["active"] * 2
+    assert [row["labels"] for row in rows] == [{}, {"provision.home.shop_app": "true"}]

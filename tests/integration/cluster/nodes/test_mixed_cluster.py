@@ -157,6 +157,7 @@ def test_a_backup_is_encrypted_and_readable_only_by_its_owner(cluster: CommandLi
     password = cluster.folder / "password"
     password.write_text("secret words")
     file = cluster.folder / "kept.backup"
+    cluster.on(1, "echo text | docker config create last-write -")
     output = cluster.run(
         "swarm", "backup", str(file), "--vault-password-file", str(password)
     ).stdout
@@ -203,6 +204,7 @@ def test_a_backup_is_restored_on_another_node(cluster: CommandLine) -> None:
     options = ("--vault-password-file", str(password), "--node", "3", str(file))
     output = cluster.run("swarm", "restore", "--yes", *options, timeout=1800).stdout
     assert "changed its address in the swarm" in output
+    assert "last-write" in cluster.on(3, "docker config ls")
     assert_swarm_is_healthy(cluster)
     wait_for_service(cluster, 3)
     address = cluster.on(3, "docker info -f '{{.Swarm.NodeAddr}}:2377'").strip()
