@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
-from dataclasses import asdict
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
@@ -23,7 +24,7 @@ from provision.terminal import clean
 _PERIODS = ("last", "daily", "weekly", "monthly")
 
 _node_option = click.option(
-    "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that becomes the home."
+    "--node", metavar="NODE", shell_complete=complete_nodes, help="Node that gets the data."
 )
 _yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 _json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
@@ -42,55 +43,100 @@ def _keep_options(function: Callable[..., Any]) -> Callable[..., Any]:
 @repository_option
 @password_option
 @_keep_options
+@click.option("--init", is_flag=True, help="Create the repository again if it has vanished.")
 @common_options
 @click.pass_context
 @gated
 def backup(
-    ctx: click.Context, /, repository: str | None, password_file: str | None, **keep: int | None
+    ctx: click.Context,
+    /,
+    repository: str | None,
+    password_file: str | None,
+    init: bool,
+    **keep: int | None,
 ) -> None:
     """Back up the whole cluster with its data.
 
     The backup contains the cluster's state and secrets, Consul, the swarm, the volumes and folders
-    of services with one replica, and the images that no registry has. Nothing restarts: a service
-    is only paused while the files that changed during the copy are copied again.
+    of services and stacks on each node, and the images that no public registry has. --check lists
+    every mount and image, and why any is left out. Nothing restarts: a service is only paused while
+    the files that changed during the copy are copied again.
 
-    With --keep options, this cluster's other backups are deleted. Keep the password in another
-    place, because nothing can be restored without it.
+    With --keep options, this cluster's other backups are deleted, except the last one with data
+    that is no longer saved. Keep the password in another place, because nothing can be restored
+    without it.
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.data.taking import Taking
+    from provision.data.commands import back_up
+    from provision.data.steps.saving import BackupRun
 
     place = open_repository(ctx, repository, password_file, creates=True)
     rules = {period: count for period, count in keep.items() if count}
-    taken: list[Taking] = []
+    runs: list[BackupRun] = []
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        taken.append(Taking(operation, place))
-        return taken[0].steps(rules)
+        runs.append(BackupRun(operation, replace(place, progress=operation.progress)))
+        planned, items = back_up(runs[0], rules, init=init)
+        if settings(ctx).check:
+            _show_items(list(map(asdict, items)))
+        return planned
 
     change_cluster(ctx, SwarmOperation, plan, complete=False, settles=True, destroys=bool(rules))
-    if missing := "".join(f"\n  {clean(line)}" for line in taken[0].missing):
+    if missing := "".join(f"\n  {clean(line)}" for line in runs[0].failures):
         raise MachineError(
-            f"backup {taken[0].identity} in {place} lacks:{missing}",
-            hint="run `provision status`, correct the cause, and back up again; no earlier backup "
+            f"backup {runs[0].identity} in {place} lacks:{missing}",
+            hint="correct the cause, and back up again; the rest is saved, and no earlier backup "
             "was deleted",
         )
-    click.echo(f"saved backup {taken[0].identity} of cluster {settings(ctx).cluster} in {place}")
+    click.echo(f"saved backup {runs[0].identity} of cluster {settings(ctx).cluster} in {place}")
+
+
+def _show_items(items: Sequence[Mapping[str, Any]]) -> None:
+    rows = [
+        (
+            item["kind"],
+            re.sub("([0-9a-f]{12})[0-9a-f]{52}$", r"\1", item["name"]),
+            item["node"] or "-",
+            " ".join(item["users"]) or "-",
+            ": ".join(filter(None, (item["result"], item["reason"]))),
+        )
+        for item in items
+    ]
+    if rows:
+        table(
+            ("KIND", "NAME", "NODE", "USED BY", "BACKUP"), [list(map(clean, row)) for row in rows]
+        )
 
 
 @click.command("backups")
 @repository_option
 @password_option
+@click.option("--backup", "named", metavar="ID", help="List the contents of this backup.")
 @_json_option
 @common_options
 @click.pass_context
 def backups(
-    ctx: click.Context, /, repository: str | None, password_file: str | None, as_json: bool
+    ctx: click.Context,
+    /,
+    repository: str | None,
+    password_file: str | None,
+    named: str | None,
+    as_json: bool,
 ) -> None:
-    """List the backups in a repository."""
-    from provision.data.contents import entries
+    """List the backups in a repository, or what one has saved and left out."""
+    from provision.data.contents import Backup, entries
+    from provision.machines.store import ClusterStore
 
-    rows = entries(open_repository(ctx, repository, password_file))
+    place = open_repository(ctx, repository, password_file)
+    if named:
+        store = ClusterStore(settings(ctx).workspace, settings(ctx).cluster)
+        items = Backup.open(place, store, named).manifest["items"]
+        if as_json:
+            click.echo(json.dumps(items, indent=2))
+        else:
+            _show_items(items)
+        return
+    rows = entries(place)
     if as_json:
         click.echo(json.dumps(list(map(asdict, rows)), indent=2))
     else:
@@ -109,7 +155,18 @@ def backups(
 @click.option("--backup", "named", metavar="ID", help="Backup to restore. [default: the latest]")
 @click.option("--service", metavar="SERVICE", help="Restore only the data of this service.")
 @click.option("--volume", metavar="NAME", help="Restore only this volume, or this folder.")
+@click.option(
+    "--from", "origin", metavar="NODE", help="Restore only the copy saved from this node."
+)
 @_node_option
+@click.option(
+    "--timeout",
+    type=click.FloatRange(min=0),
+    default=300,
+    show_default=True,
+    metavar="SECONDS",
+    help="Time for the services to start after a rebuild.",
+)
 @click.option("--driver", metavar="NAME", help="Driver of the new machines. [default: as before]")
 @extra_vars_option
 @_yes_option
@@ -126,6 +183,8 @@ def restore(
     service: str | None,
     volume: str | None,
     node: str | None,
+    origin: str | None,
+    timeout: float,
     driver: str | None,
     extra_vars: tuple[str, ...],
     yes: bool,
@@ -134,14 +193,16 @@ def restore(
     """Rebuild a cluster from a backup, or restore one service's data.
 
     A rebuild creates machines like the old ones, or uses a SERVER for each old node, as `provision
-    up` does. It refuses machines that are in a swarm. If it is interrupted, run it again.
+    up` does. It refuses machines that are in a swarm. If it is interrupted, run it again. It
+    fails if a service that ran at the time of the backup does not start.
 
     With --service or --volume, the cluster keeps running, and only the services with that data
     restart. Their present files are renamed, not deleted.
     """
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.servers import read_servers
-    from provision.data import rebuilding, restoring
+    from provision.data import commands, rebuilding
+    from provision.data.planning.restore import Request
     from provision.machines.store import ClusterStore
 
     options, is_partial = settings(ctx), service is not None or volume is not None
@@ -150,18 +211,19 @@ def restore(
             "SERVER, --driver and -e apply only to a rebuild",
             hint="use --node to choose where the data goes",
         )
-    if node and not is_partial:
-        raise UsageError("--node does not apply to a rebuild", hint="add --service or --volume")
+    if (node or origin) and not is_partial:
+        raise UsageError(
+            f"{'--node' if node else '--from'} does not apply to a rebuild",
+            hint="add --service or --volume",
+        )
     place = open_repository(ctx, repository, password_file)
     if is_partial:
-        plan = partial(
-            restoring.steps,
-            repository=place,
-            named=named,
-            service=service,
-            volume=volume,
-            node=node,
-        )
+        if "" in (service, volume):
+            raise UsageError(
+                "the name to restore is empty", hint="give --service or --volume a name"
+            )
+        request = Request(service, volume, origin, node)
+        plan = partial(commands.restore, repository=place, named=named, request=request)
         change_cluster(
             ctx,
             SwarmOperation,
@@ -185,6 +247,7 @@ def restore(
             if servers
             else (),
             driver=driver,
+            timeout=timeout,
             consent=consent(yes=yes),
             output=output,
         )
@@ -226,7 +289,7 @@ def home(
       provision cluster home shop_db --empty    start without its data
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.data.moving import rehoming
+    from provision.data.commands import rehoming
 
     if node is None and not (move or empty):
         _show_homes(ctx, service, as_json=as_json)
@@ -253,11 +316,12 @@ def home(
 def _show_homes(ctx: click.Context, service: str | None, *, as_json: bool) -> None:
     from provision.access.homes import Homes, find_copies, has_home, listing
     from provision.cluster.operation import SwarmOperation
-    from provision.data.moving import places, unknown_service
+    from provision.data.observe import observe_swarm
+    from provision.data.planning.move import unknown_service
 
     with open_operation(ctx, SwarmOperation, complete=False, exclusive=False) as operation:
         homes = Homes.read(operation.view)
-        known, waiting = places(homes), homes.waiting(operation.view)
+        known, waiting = observe_swarm(operation).places, homes.waiting(operation.view)
         if service and service not in known:
             raise unknown_service(service, known)
         copies = (

@@ -125,7 +125,7 @@ def _set_availability(
 ) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.placement import of_drain, set_availability
-    from provision.data.moving import evacuation
+    from provision.data.commands import evacuation
 
     def plan(operation: SwarmOperation) -> list[Step]:
         target = operation.cluster.node(node)
@@ -253,7 +253,7 @@ def remove(
     """
     from provision.cluster.nodes.removal import removal_steps, update_consul
     from provision.cluster.operation import Operation
-    from provision.data.moving import evacuation
+    from provision.data.commands import evacuation
 
     def plan(operation: Operation) -> list[Step]:
         target = operation.cluster.node(node)

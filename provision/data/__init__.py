@@ -1,5 +1,6 @@
-"""Back up a whole cluster with its data, and bring it back.
+"""Back up, restore and move the data of services.
 
-``contents`` is the format, and ``taking`` writes it. ``rebuilding`` restores a cluster, and
-``restoring`` the data of one service.
+``observe`` reads a ``snapshot``, the functions in ``planning`` turn it into ``steps``, and
+``commands`` gives these to the gate. ``contents`` is the format of a backup in ``restic``, from
+which ``rebuilding`` creates a whole cluster.
 """

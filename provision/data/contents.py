@@ -9,22 +9,61 @@ from __future__ import annotations
 import io
 import json
 import zipfile
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
+from enum import StrEnum
 from typing import IO, Any
 
 from provision.data.restic import Repository
 from provision.errors import DataError, UsageError
 from provision.machines.store import ClusterStore
 
-FORMAT = 1
+FORMAT = 2
 INDEX, MANIFEST, SWARM, CONSUL = "cluster.zip", "backup.json", "swarm.tar.gz", "consul.snap"
 STATE = "state/"
 """The folder in the index with the files of the cluster's directory."""
 
+DUMP = "provision.dump"
+"""The label of a service with a command whose output is stored too."""
+
 BACKUP, PART, COMPLETE = "provision", "provision-part", "complete"
 """The tags of indexes, of parts, and of the indexes of backups that lack nothing."""
+
+
+class Result(StrEnum):
+    """``UNPROTECTED`` may be a user's data, unlike ``SKIPPED``. ``MISSING`` fails the backup."""
+
+    SAVED = "saved"
+    DISPOSABLE = "disposable"
+    SKIPPED = "skipped"
+    OUTDATED = "outdated"
+    UNPROTECTED = "not saved"
+    MISSING = "missing"
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """A row of a backup's table. ``users`` maps services and containers to whether they write."""
+
+    kind: str
+    name: str
+    node: str
+    users: Mapping[str, bool]
+    result: Result
+    reason: str = ""
+
+    @property
+    def is_read_only(self) -> bool:
+        return bool(self.users) and not any(self.users.values())
+
+    def __str__(self) -> str:
+        users = f" of {', '.join(self.users)}" if self.users else ""
+        return f"{self.kind} {self.name}{users}{self.node and f' on {self.node}'}"
+
+
+def kind_of(source: str) -> str:
+    return "folder" if source.startswith("/") else "volume"
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +75,9 @@ class Part:
         paths: the path in the archive for each volume and folder.
         labels: the labels of each volume.
         services: the volumes and folders of each service.
+        homes: those of the services that had their home on the node.
+        read_only: those to which no service wrote.
+        images: the digest from ``content_of`` for each image.
     """
 
     kind: str
@@ -45,6 +87,9 @@ class Part:
     paths: Mapping[str, str] = field(default_factory=dict)
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     services: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    homes: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    read_only: Sequence[str] = ()
+    images: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +103,17 @@ class Entry:
     services: Sequence[str]
     is_complete: bool
 
+    @classmethod
+    def of(cls, row: Mapping[str, Any]) -> Entry:
+        return cls(
+            row["id"][:8],
+            datetime.fromisoformat(row["time"]).astimezone(UTC).isoformat(timespec="seconds"),
+            row["hostname"],
+            "".join(tagged(row, "cluster")),
+            tagged(row, "service"),
+            COMPLETE in row["tags"],
+        )
+
     def __str__(self) -> str:
         return f"backup {self.id} of cluster {self.cluster}, taken {self.time}"
 
@@ -69,17 +125,51 @@ def tagged(row: Mapping[str, Any], key: str) -> list[str]:
 
 def entries(repository: Repository) -> list[Entry]:
     """Return the backups, the oldest first."""
-    return [
-        Entry(
-            row["id"][:8],
-            datetime.fromisoformat(row["time"]).astimezone(UTC).isoformat(timespec="seconds"),
-            row["hostname"],
-            "".join(tagged(row, "cluster")),
-            tagged(row, "service"),
-            COMPLETE in row["tags"],
-        )
-        for row in repository.snapshots(BACKUP)
+    return list(map(Entry.of, repository.snapshots(BACKUP)))
+
+
+def candidates(
+    repository: Repository, store: ClusterStore, named: str | None, service: str | None = None
+) -> list[Entry]:
+    """Return the named backup, or the cluster's: its own before a namesake's, the latest first.
+
+    Raises:
+        UsageError: there is none.
+    """
+    matches = [
+        entry
+        for entry in reversed(entries(repository))
+        if (entry.id == named[:8] if named else entry.cluster == store.name)
+        and service in (None, *entry.services)
     ]
+    if not matches:
+        subject = named or f"of cluster '{store.name}'"
+        raise UsageError(f"{repository} has no backup {subject}", hint=_choice(repository))
+    identity = store.read_identity()
+    return sorted(matches, key=lambda entry: entry.cluster_id != identity)
+
+
+def _choice(repository: Repository) -> str:
+    return f"run `provision cluster backups -r {repository}`, and name one with --backup"
+
+
+def _from_format_1(part: dict[str, Any]) -> dict[str, Any]:
+    """Return a part of today. Format 1 saved only homes, and listed no folder inside another."""
+    inner = {
+        source: path + source.removeprefix(outer)
+        for outer, path in part["paths"].items()
+        for data in part["services"].values()
+        for source in data
+        if source.startswith(f"{outer}/")
+    }
+    return {**part, "paths": {**part["paths"], **inner}, "homes": part["services"]}
+
+
+def _items(part: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    for name in part["paths"] or [part["name"]]:
+        kind = kind_of(name) if part["paths"] else part["kind"].removesuffix("s")
+        users = {service: True for service, data in part["services"].items() if name in data}
+        yield asdict(Item(kind, name, part["node"], users, Result.SAVED))
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,48 +190,35 @@ class Backup:
         service: str | None = None,
     ) -> Backup:
         """Open the named backup, or the cluster's latest one that has a service's data."""
-        listed = entries(repository)
-        hint = f"run `provision cluster backups -r {repository}`, and name one with --backup"
-        matches = [
-            entry
-            for entry in listed
-            if (entry.id == named[:8] if named else entry.cluster == store.name)
-            and (service is None or service in entry.services)
-        ]
-        if not matches:
-            saved = sorted({name for entry in listed for name in entry.services})
-            if service and saved and service not in saved:
-                hint = f"use one of: {', '.join(saved)}"
-            subject = named or f"of cluster '{store.name}'"
-            raise UsageError(
-                f"{repository} has no backup {subject}"
-                + (f" with data of service {service}" if service else ""),
-                hint=hint,
-            )
-        matches = [e for e in matches if e.cluster_id == store.read_identity()] or matches
-        if not (named or service or matches[-1].is_complete):
-            raise UsageError(
-                f"the latest {matches[-1]}, is incomplete",
-                hint=hint,
-            )
+        backup = cls.read(repository, candidates(repository, store, named, service)[0])
+        if not (named or service or backup.entry.is_complete or backup.manifest.get("can_rebuild")):
+            raise UsageError(f"the latest {backup.entry}, is incomplete", hint=_choice(repository))
+        return backup
+
+    @classmethod
+    def read(cls, repository: Repository, entry: Entry) -> Backup:
+        """Read a backup's index. Raises DataError if it is damaged or of a later format."""
         content = io.BytesIO()
-        repository.fetch(matches[-1].id, INDEX, content)
+        repository.fetch(entry.id, INDEX, content)
         try:
             index = zipfile.ZipFile(content)
             manifest = json.loads(index.read(MANIFEST))
         except (zipfile.BadZipFile, KeyError, ValueError) as error:
             raise DataError(
-                f"{matches[-1]} is damaged: {error}", hint="choose another one with --backup"
+                f"{entry} is damaged: {error}", hint="choose another one with --backup"
             ) from error
         if manifest["format"] > FORMAT:
             raise DataError(
-                f"{matches[-1]} was written by a later version: format {manifest['format']}",
+                f"{entry} was written by a later version: format {manifest['format']}",
                 hint="upgrade provision",
             )
-        return cls(repository, matches[-1], index, manifest)
+        if manifest["format"] == 1:
+            manifest["parts"] = list(map(_from_format_1, manifest["parts"]))
+            manifest["items"] = [item for part in manifest["parts"] for item in _items(part)]
+        return cls(repository, entry, index, manifest)
 
-    def parts(self, kind: str) -> list[Part]:
-        return [Part(**fields) for fields in self.manifest["parts"] if fields["kind"] == kind]
+    def parts(self, kind: str = "") -> list[Part]:
+        return [Part(**fields) for fields in self.manifest["parts"] if kind in ("", fields["kind"])]
 
     def fetch(self, part: Part, target: IO[bytes]) -> None:
         self.repository.fetch(part.snapshot, part.name, target)

@@ -2,73 +2,185 @@
 
 from __future__ import annotations
 
-import json
+import copy
+import re
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import asdict
 from functools import partial
-from typing import IO
 
-from provision.access.homes import Homes
+from provision.access import homes
+from provision.access.homes import Home, Homes, find_copies, on_node
 from provision.access.view import Node
-from provision.cluster.connections import node_ssh
-from provision.cluster.data import archives
+from provision.agent.docker.convergence import STABLE_SECONDS
+from provision.agent.docker.service_state import is_job, is_periodic
+from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.changes import Effect
+from provision.cluster.swarm import pins, returning
 from provision.cluster.swarm import restore as swarm_restore
-from provision.cluster.swarm import returning
-from provision.cluster.swarm.homes import marked
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.homes import update
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, latest_error
 from provision.data.contents import Backup
-from provision.data.moving import data_effect, switch, wait_until_running
-from provision.data.restoring import unpack
+from provision.data.observe import observe, observe_swarm
+from provision.data.planning.placement import data_effect
+from provision.data.snapshot import Snapshot
+from provision.data.steps.images import LoadImages, use_saved_images
+from provision.data.steps.placing import SetHomes, Switch, Tie, Unpack, add_mounts
+from provision.data.steps.waiting import SWAP_HINT, swapped_replicas
+from provision.errors import MachineError
+from provision.stacks.releases import History
+from provision.stacks.specs import Spec
+from provision.terminal import clean
+from provision.waiting import attempts
+
+_HOST_NAME = re.compile(r"(\s*node\.hostname\s*[=!]=\s*)(\S+)\s*")
 
 
 class Workloads:
     """The services of a backup. ``names`` maps its nodes to their successors."""
 
     def __init__(self, backup: Backup, old: Declaration, names: Mapping[str, str]) -> None:
-        self._backup, self._old, self._names = backup, old, names
+        self._backup, self._manifest, self._old, self._names = backup, backup.manifest, old, names
 
     def effects(self, existing: Collection[str]) -> Iterator[Effect]:
         for part in self._backup.parts("data"):
             if (node := self._names[part.node]) in existing:
-                for source in part.paths:
+                for source in (source for source in part.paths if source not in part.read_only):
                     yield data_effect("keep", source, node, "renamed, if it has files")
 
     def restore(self, operation: SwarmOperation) -> None:
-        backup, homes = self._backup, []
-        for part in backup.parts("data"):
-            node = self._names[part.node]
-            unpack(operation, backup, part, node, part.paths)
-            switch(operation, node, list(part.paths))
-            for service, data in part.services.items():
-                homes.append(asdict(marked(operation.view, service, node, {s: {} for s in data})))
+        """Put the data and the images on the nodes, which are in no swarm yet."""
+        backup, names, parts = self._backup, self._names, self._backup.parts("data")
+        present = find_copies(operation.view, {s for part in parts for s in part.read_only})
+        for part in parts:
+            node = names[part.node]
+            # A new machine may have its own, newer certificates.
+            own = [s for s, c in present.get(node, {}).items() if not (c.is_empty and c.is_local)]
+            for source in (own := [source for source in own if source in part.read_only]):
+                operation.progress(clean(f"note: {node} keeps its own {source}"))
+            if sources := [source for source in part.paths if source not in own]:
+                Unpack(backup, part, node, sources).run(operation)
+                Switch(node, sources).run(operation)
+        for old, folders in self._manifest.get("folders", {}).items():
+            for path, owner in folders.items():
+                target = operation.cluster.node(names[old])
+                on_node(operation.view, target, "create_folder", path, False, owner)
         for part in backup.parts("images"):
             # A worker's images stay on its successor, because workers are not trusted.
             is_trusted = self._old.node(part.node).is_manager
-            for node in operation.cluster.endpoints if is_trusted else [self._names[part.node]]:
-                operation.progress(f"{node}: loading images")
-                archives.pipe(partial(backup.fetch, part), partial(self._load, operation, node))
-        # The swarm gets both as soon as it runs.
-        operation.cluster.store.write_file(
-            operation.cluster.store.directory / returning.MOVING, json.dumps(homes)
-        )
-        labels = backup.manifest["labels"]
-        returning.save_labels(
-            operation, {new: labels.get(old, {}) for old, new in self._names.items()}
-        )
-
-    def _load(self, operation: SwarmOperation, node: str, archive: IO[bytes]) -> None:
-        node_ssh.stream(operation.cluster, node, "docker load --quiet", root=True, stdin=archive)
+            for node in operation.cluster.endpoints if is_trusted else [names[part.node]]:
+                LoadImages(backup, part, node).run(operation)
+        # The swarm gets the homes and the labels as soon as it runs.
+        new = [Home(s, names[p.node], "", data) for p in parts for s, data in p.homes.items()]
+        SetHomes(new, {}).run(operation)
+        labels = self._manifest["labels"]
+        returning.save_labels(operation, {new: labels.get(old, {}) for old, new in names.items()})
 
     def restore_swarm(
         self, operation: SwarmOperation, archive: bytes, manager: Node | None
     ) -> None:
         swarm_restore.restore(
-            operation, archive, swarm_restore.prepare(operation, archive, manager)
+            operation,
+            archive,
+            swarm_restore.prepare(operation, archive, manager),
+            on_leader=partial(self._place, operation),
+            on_members=partial(use_saved_images, operation, self._backup, DRAIN_TIMEOUT),
         )
 
-    def start(self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT) -> None:
-        for home in Homes.read(operation.view).in_use():
-            wait_until_running(operation, home.service, timeout)
+    def _place(self, operation: SwarmOperation) -> bool:
+        """Send each service to the successors of its nodes. Return False for format 1."""
+        swarm, nodes = Homes.read(operation.view), operation.cluster.declaration
+        hosts = {
+            old.host_name or old.name: new.host_name or new.name
+            for old in self._old.nodes
+            for new in [nodes.node(self._names[old.name])]
+        }
+        # A name that is still in use keeps its meaning, so this can be repeated.
+        hosts = {old: new for old, new in hosts.items() if old not in hosts.values()}
+
+        def renamed(spec: Spec) -> Spec:
+            spec = copy.deepcopy(pins.unpinned(spec))
+            for index, text in enumerate(homes.constraints(spec)):
+                if (match := _HOST_NAME.fullmatch(text)) and match[2] in hosts:
+                    spec["TaskTemplate"]["Placement"]["Constraints"][index] = (
+                        match[1] + hosts[match[2]]
+                    )
+            return spec
+
+        for name, spec in swarm.specs.items():
+            matches = filter(None, map(_HOST_NAME.fullmatch, homes.constraints(spec)))
+            if (old := [match[2] for match in matches if match[2] in hosts]) and not is_job(spec):
+                update(swarm.engine, "services", name, renamed)
+                line = f"the constraints of service {name} now name {hosts[old[0]]} for {old[0]}"
+                operation.progress(clean(f"note: {line}; change them in its file too"))
+        with engine_errors():
+            History(manager_of(operation.cluster)[1], "").change(renamed)
+        replicas = {
+            name: {self._names[node]: counts[node] for node in counts if node in self._names}
+            for name, counts in self._manifest.get("replicas", {}).items()
+            if counts and name in swarm.specs
+            if not any(map(homes.is_constraint, homes.constraints(swarm.specs[name])))
+        }
+        Tie([], replicas, {}).run(operation)
+        for name, mounts in self._manifest.get("mounts", {}).items():
+            if name in swarm.specs:
+                add_mounts(swarm.engine, name, mounts)
+        return "replicas" in self._manifest
+
+    def start(self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT) -> list[str]:
+        """Wait until the services that ran at the backup keep running, and return their names.
+
+        Raises:
+            MachineError: some cannot start.
+        """
+        since, seen = dict[str, float](), dict[str, set[str]]()
+        operation.progress("waiting for the services")
+        for elapsed in attempts(timeout + STABLE_SECONDS, 1):
+            use_saved_images(operation, self._backup, 0)
+            swarm = observe_swarm(operation)
+            due, failing = self._due(swarm), []
+            for name in due:
+                health = swarm.health[name]
+                tasks = {
+                    task["ID"] for task in health.running if not is_periodic(swarm.specs[name])
+                }
+                if health.missing or not health.count or seen.get(name) != tasks:
+                    since[name], seen[name] = elapsed, tasks
+                if elapsed - since[name] < STABLE_SECONDS:
+                    failing.append(name)
+            if not failing:
+                break
+        else:
+            lines = "".join(f"\n  {clean(self._reason(swarm, name))}" for name in failing)
+            raise MachineError(
+                f"the cluster is rebuilt, but these services do not run:{lines}",
+                hint=f"run `provision docker service logs {failing[0]}`, correct the cause, and "
+                "run `provision cluster restore` again to wait for them",
+            )
+        for name in (n for n, health in swarm.health.items() if health.missing and n not in due):
+            operation.progress(clean(f"warning: service {name} does not run, as at the backup"))
+        for line in swapped_replicas(observe(operation), due):
+            operation.progress(clean(f"warning: {line}; {SWAP_HINT}"))
+        return due
+
+    def _due(self, swarm: Snapshot) -> list[str]:
+        return [
+            name
+            for name, spec in sorted(swarm.specs.items())
+            if name in self._manifest.get("healthy", swarm.specs)
+            and homes.replicas(spec) != 0
+            and not is_job(spec)
+        ]
+
+    def _reason(self, swarm: Snapshot, service: str) -> str:
+        (identity,) = (row["ID"] for row in swarm.services if row["Spec"]["Name"] == service)
+        tasks = [task for task in swarm.tasks if task["ServiceID"] == identity]
+        error = latest_error(sorted(tasks, key=lambda task: task["CreatedAt"]))
+        if not swarm.health[service].count:
+            error = "no node meets its constraints"
+        lacking = {
+            f"; the backup lacks {item['name']} ({item['reason']})"
+            for item in self._manifest.get("items", ())
+            if service in item["users"] and item["result"] in ("not saved", "missing")
+        }
+        return f"{service}: {error or 'it does not become healthy'}{''.join(sorted(lacking))}"

@@ -43,8 +43,8 @@ from provision.stacks.specs import Row, binds, image_of, mounts, repository, sta
 from provision.threads import ThreadPool
 from provision.verify.checks import services
 
-_REGISTRY_TIMEOUT = 20.0
-_DENIED = re.compile(
+REGISTRY_TIMEOUT = 20.0
+DENIED = re.compile(
     r"unauthorized|denied|authenticat|authorization|auth credentials", re.IGNORECASE
 )
 
@@ -238,7 +238,7 @@ def answer(nodes: Nodes, questions: Iterable[Question], *, may_pull: bool) -> di
 def resolve(nodes: Nodes, image: str) -> Resolved:
     """Ask an image's registry for its digest, through a manager."""
     engine, path = (
-        nodes.manager.waiting(_REGISTRY_TIMEOUT),
+        nodes.manager.waiting(REGISTRY_TIMEOUT),
         f"/distribution/{full_name(image)}/json",
     )
     try:
@@ -247,7 +247,7 @@ def resolve(nodes: Nodes, image: str) -> Resolved:
         )
     except ModuleFailed as failure:
         reason = failure.reason if isinstance(failure, EngineError) else failure.message
-        needs_login = getattr(failure, "status", 0) == 401 or _DENIED.search(reason)
+        needs_login = getattr(failure, "status", 0) == 401 or DENIED.search(reason)
     login = f"`docker login {registry_of(image)}`".replace(f" {DOCKER_HUB}", "")
     advice = f"its registry asks for a login; run {login}, and deploy with --with-registry-auth"
     if nodes.login(image):

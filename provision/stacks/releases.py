@@ -10,7 +10,7 @@ import copy
 import json
 import secrets
 import zlib
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, fields, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -174,6 +174,13 @@ class History(Releases):
             if (amended := replace(release, services=services, jobs=finished)) != release:
                 self._rewrite(identity, amended)
 
+    def change(self, changed: Callable[[Spec], Spec]) -> None:
+        """Replace the Specs of all releases with a function's results."""
+        for identity, release in list(self.releases.items()):
+            services = {name: changed(spec) for name, spec in release.services.items()}
+            if services != release.services:
+                self._rewrite(identity, replace(release, services=services))
+
     def _finished(self) -> list[str]:
         rows = [
             r for r in stack_objects(self._engine, "services", self._stack) if can_end(r["Spec"])
@@ -197,7 +204,7 @@ class History(Releases):
         labels = {
             **turn,
             _LABEL: str(FORMAT),
-            STACK_LABEL: self._stack,
+            STACK_LABEL: self._stack or turn[STACK_LABEL],
             KEEPS_LABEL: " ".join(sorted(used)),
         }
         data = base64.b64encode(zlib.compress(json.dumps(asdict(release)).encode())).decode()

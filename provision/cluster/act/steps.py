@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from functools import partial
+from typing import Any, Generic, TypeVar
 
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
@@ -30,6 +32,33 @@ class Step:
     details: Sequence[str] = ()
     question: str = ""
     terminal_only: bool = False
+
+
+Context = TypeVar("Context")
+
+
+class Action(ABC, Generic[Context]):
+    """A step of a pure planner: a frozen dataclass, which reaches nodes only in ``run``."""
+
+    @abstractmethod
+    def describe(self) -> str:
+        """Return a line for the user."""
+
+    def details(self) -> Sequence[str]:
+        return ()
+
+    def effects(self) -> Sequence[Effect]:
+        """Return what stops, moves or is deleted. Waiting and bookkeeping have no effects."""
+        return ()
+
+    @abstractmethod
+    def run(self, context: Context, /) -> None:
+        """Do it. Raises ModuleFailed, NoAnswer or ProvisionError."""
+
+    def bound(self, context: Context) -> Step:
+        """Return it in the form that the gate runs."""
+        details = list(map(clean, self.details()))
+        return Step(self.describe(), partial(self.run, context), self.effects(), details)
 
 
 def describe(steps: Sequence[Step], show: Callable[[str], None]) -> None:

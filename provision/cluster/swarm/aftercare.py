@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.swarm import restart, returning
+from provision.cluster.swarm import homes, restart
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.verify.checks import network, network_agents, programs, services
@@ -70,6 +70,6 @@ def start_stopped(
     names = [f.node.removeprefix("service ") for f in services.replicas.findings(view) if f.repair]
     names = [name for name in names if not only or name in only]
     for name in names:
-        returning.replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
+        homes.replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
         progress(clean(f"note: started service {name} again"))
     return bool(names)

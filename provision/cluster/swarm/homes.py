@@ -46,6 +46,16 @@ def update(engine: Engine, kind: str, name: str, change: Callable[[dict[str, Any
                 raise
 
 
+def replace_tasks(engine: Engine, service: str) -> None:
+    """Do what `docker service update --force` does."""
+
+    def forced(spec: dict[str, Any]) -> dict[str, Any]:
+        spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+        return spec
+
+    update(engine, "services", service, forced)
+
+
 def set_labels(engine: Engine, identity: str, labels: Mapping[str, str | None]) -> None:
     """Set labels of a node. None removes one."""
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -56,7 +56,7 @@ def exist(operation: Operation) -> bool:
     return _marker(operation).exists()
 
 
-def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
+def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[str] = ()) -> None:
     """Remove the constraints of ``pin`` from the services whose tasks run again.
 
     The other services keep them, with a warning, because their next task could start anywhere.
@@ -69,7 +69,7 @@ def release(operation: Operation, wait: float = START_TIMEOUT) -> None:
     manager = answering_manager(operation.view)
     engine = operation.view.engine(manager, "list the swarm's services")
     rows = [row for row in engine.get("/services") if LABEL in (row["Spec"].get("Labels") or {})]
-    waiting = {row["Spec"]["Name"]: row for row in rows}
+    waiting = {row["Spec"]["Name"]: row for row in rows if not only or row["Spec"]["Name"] in only}
     if waiting:
         operation.progress(clean(f"waiting until these services run: {', '.join(waiting)}"))
     hosts = _hosts(operation, manager)

@@ -22,6 +22,7 @@ from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup, hold, returning
 from provision.cluster.swarm.data_homes import pin_to_data
+from provision.cluster.swarm.homes import replace_tasks
 from provision.cluster.swarm.state import (
     DIRECTORY,
     ENCRYPTED_KEY_MARKER,
@@ -233,7 +234,7 @@ def restart_interrupted(engine: Engine, running: Collection[str]) -> list[str]:
             for task, *_ in by_replica(own)
         )
         if was_stopped and policy.get("Condition") == "on-failure" and not is_job(spec):
-            returning.replace_tasks(engine, spec["Name"])
+            replace_tasks(engine, spec["Name"])
             names.append(spec["Name"])
     return names
 

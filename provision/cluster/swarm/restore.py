@@ -9,7 +9,7 @@ import hashlib
 import shlex
 import struct
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -98,11 +98,22 @@ def prepare(operation: SwarmOperation, content: bytes, node: Node | None = None)
     return Restoration(about, node, version, is_copied, survey)
 
 
-def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> None:
+def restore(
+    operation: SwarmOperation,
+    content: bytes,
+    plan: Restoration,
+    *,
+    on_leader: Callable[[], bool] = bool,
+    on_members: Callable[[], object] = bool,
+) -> None:
     """Restore the swarm, and let all nodes of the cluster join it.
 
     Tasks with local data wait for the nodes that have it. Call this again to resume after an
     interruption.
+
+    Parameters:
+        on_leader: called as soon as the manager leads. Returns whether it has pinned the services.
+        on_members: called when all nodes have joined.
 
     Raises:
         MachineError: the first manager does not become the leader, or a node does not join.
@@ -123,10 +134,12 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
             host=node.name,
         )
     operation.progress(f"{node.name}: leads swarm {about.swarm}")
+    is_pinned = on_leader()
     _return_labels(operation, node, about)
     # The time of the backup is rounded down.
     moment = datetime.fromisoformat(about.taken).astimezone() + timedelta(seconds=1)
-    pin_to_data(operation, node, plan.survey, moment)
+    if not is_pinned:
+        pin_to_data(operation, node, plan.survey, moment)
     present_ids = {about.node, *_present_nodes(operation, about.swarm)}
     if names := remove_members(operation, node, lambda member: member.id not in present_ids):
         operation.progress(f"removed from the swarm: {', '.join(names)}")
@@ -137,6 +150,7 @@ def restore(operation: SwarmOperation, content: bytes, plan: Restoration) -> Non
     operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
     aftercare.mend_networks(operation)
     returning.welcome(operation)
+    on_members()
     pins.release(operation)
     _marker_file(operation).unlink(missing_ok=True)
 

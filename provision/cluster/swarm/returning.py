@@ -11,6 +11,7 @@ from typing import Any
 from provision.access.homes import (
     Home,
     Homes,
+    constraint,
     constraints,
     data_of,
     find_copies,
@@ -21,9 +22,10 @@ from provision.access.homes import (
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
 from provision.agent.docker.service_state import assess, by_replica
-from provision.agent.engine_api import Engine, segment
+from provision.agent.engine_api import segment
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.homes import record, set_labels, update
+from provision.cluster.swarm import remounts
+from provision.cluster.swarm.homes import record, replace_tasks, set_labels
 from provision.terminal import clean
 
 LABELS = "returning-labels.json"
@@ -114,8 +116,10 @@ def label_homes(operation: Operation) -> None:
                 set_labels(
                     homes.engine, identity, {label(service): "true" if name == holder else None}
                 )
-        if holder and service in homes.specs and replicas(homes.specs[service]):
-            _revive(homes, service)
+        for name, spec in homes.specs.items():
+            if holder and replicas(spec) and constraint(service) in constraints(spec):
+                _revive(homes, name)
+    remounts.resume(operation, homes)
     (operation.cluster.store.directory / MOVING).unlink(missing_ok=True)
 
 
@@ -130,16 +134,6 @@ def _revive(homes: Homes, service: str) -> None:
         for last, *_ in histories
     ):
         replace_tasks(homes.engine, service)
-
-
-def replace_tasks(engine: Engine, service: str) -> None:
-    """Do what `docker service update --force` does."""
-
-    def forced(spec: dict[str, Any]) -> dict[str, Any]:
-        spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
-        return spec
-
-    update(engine, "services", service, forced)
 
 
 def warn_of_waiting(operation: Operation) -> bool:

@@ -44,6 +44,16 @@ def _is_below_data(spec: Row, target: str) -> bool:
     ) != homes.DISPOSABLE
 
 
+def kept_name(service: str, target: str) -> str:
+    return f"{service}{_suffix(target)}"
+
+
+def holds_data(spec: Row, target: str) -> bool:
+    """Return whether the next update of a running service would keep an anonymous volume."""
+    is_declared = target in mounts(spec) and is_carried_over(spec)
+    return not _SCRATCH.fullmatch(target) and (is_declared or _is_below_data(spec, target))
+
+
 def _is_abandoned(old: Row, new: Row, target: str) -> bool:
     """Return whether an anonymous volume may hold data that a new mount, or none, leaves behind."""
     mount = mounts(new).get(target)

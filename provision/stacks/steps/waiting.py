@@ -26,7 +26,7 @@ from provision.waiting import attempts
 PORT_TIMEOUT = 15.0
 """Seconds to wait for a program to listen on its port after its container has started."""
 
-_FAILED_PULL = re.compile(r"No such image|failed to resolve reference|pull access denied")
+FAILED_PULL = re.compile(r"No such image|failed to resolve reference|pull access denied")
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class AwaitHealth(Step):
 
     def _hint(self, nodes: Nodes, failure: ModuleFailed) -> str:
         service, text = failure.result.get("service"), failure.message
-        if _FAILED_PULL.search(text):
+        if FAILED_PULL.search(text):
             images = (image_of(spec) for name, spec in self.specs.items() if name in text)
             hint = next(filter(None, (resolve(nodes, image).advice for image in images)), "")
             hint += "; or " * bool(hint)

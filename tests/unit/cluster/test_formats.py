@@ -22,6 +22,7 @@ from provision.cluster.sharing import origin, sealed
 from provision.cluster.sharing.exporting import SECRETS, Bundle, export
 from provision.cluster.sharing.importing import import_cluster
 from provision.cluster.swarm import backup
+from provision.data.contents import FORMAT, Item, Part
 from provision.errors import DataError, MachineError
 from provision.machines import state
 from provision.machines.store import ClusterStore
@@ -92,6 +93,7 @@ def layouts() -> dict[str, dict[str, str]]:
         f"state {state.VERSION}": folder,
         f"export {sealed.VERSION}": bundle | {"Bundle.state": f"state {state.VERSION}"},
         f"swarm backup {backup.FORMAT}": layout(backup.About),
+        f"cluster backup {FORMAT}": layout(Part) | layout(Item),
     }
 
 

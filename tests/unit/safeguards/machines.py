@@ -20,11 +20,12 @@ from tests.unit.safeguards.swarm import KINDS, Swarm, refusal
 LOG = "var/lib/docker/swarm/raft/wal-v3-encrypted/0.wal"
 CERTIFICATE = "var/lib/docker/swarm/certificates/swarm-node.crt"
 
-_TOOLS = "cat cp cut df du flock gzip head install ls mkdir mv rm sh tail tar touch"
+_TOOLS = "bash cat cp cut df du find flock gzip head install ls mkdir mv rm sh stat tail tar touch"
 _SCRIPTS = {
     "docker": """echo "docker $*" >> calls
-        case $1 in pause) echo "$*" > paused;; unpause) : > paused;; save) echo "$*";;
-        load) cat >> loaded;; ps) echo id;; exec) sh -es;; esac""",
+        case $1 in pause) echo "$*" > paused;; unpause) : > paused;;
+        save) case $* in *holed*) cat holed.tar;; *) echo "$*";; esac;;
+        load) cat >> loaded;; ps) echo id;; exec) shift 3; exec "$@";; esac""",
     # The raft log is only whole while the Engine does not run.
     "systemctl": f"""echo "systemctl $*" >> calls
         case $* in stop*|*STOP) [ ! -e {LOG} ] || cp raft {LOG};; esac""",
@@ -57,6 +58,24 @@ class Container:
     environment: dict = field(default_factory=dict)
     moved: dict = field(default_factory=dict)
     """The volumes that have got the folders of its own, which it goes on writing to."""
+    inodes: list = field(default_factory=list)
+
+    def mount(self):
+        """Hold the present folders of its mounts, even if they are renamed later."""
+        for mount in self.mounts:
+            if mount["Type"] == "volume" and not self.machine.path(mount["Source"]).exists():
+                self.machine.path(mount["Source"]).mkdir(parents=True)
+                labels = mount.get("VolumeOptions", {}).get("Labels")
+                self.machine.volume_labels[mount["Source"]] = labels
+        self.inodes = self._inodes()
+
+    def _inodes(self):
+        paths = (self.machine.path(m["Source"]) for m in self.mounts if m.get("ReadOnly"))
+        return [path.stat().st_ino for path in paths if path.exists()]
+
+    @property
+    def reads_replaced_files(self):
+        return self.inodes != self._inodes()
 
     @property
     def service(self):
@@ -128,7 +147,7 @@ class Machine:
         self.is_on = self.answers = True
         self.swarm, self.node_id = None, ""
         self.containers, self.images, self.untagged, self.volume_options = {}, {}, [], {}
-        self.digests, self.store = {}, "overlay2"
+        self.digests, self.store, self.volume_labels = {}, "overlay2", {}
         self.write("proc/mounts", "disk / ext4\n")
         for folder in ("run", "var/lib/docker/volumes"):
             (self.root / folder).mkdir(parents=True)
@@ -212,7 +231,7 @@ class Machine:
     def start_task(self, spec, task):
         settings, name = (
             task["Spec"]["ContainerSpec"],
-            f"{spec['Name']}.{task['Slot']}.{task['ID']}",
+            f"{spec['Name']}.{task['Slot'] or task['NodeID']}.{task['ID']}",
         )
         labels = {"service.name": spec["Name"], "task.id": task["ID"], "task.name": name}
         labels = {f"com.docker.swarm.{key}": text for key, text in labels.items()} | (
@@ -227,6 +246,7 @@ class Machine:
             if m["Type"] != "tmpfs"
         ]
         container = Container(self, name, mounts, settings["Image"], labels, build)
+        container.mount()
         container.environment = dict(text.partition("=")[::2] for text in settings.get("Env", ()))
         for source in container.sources:
             assert self.path(source).exists() or not source.startswith(STACK_FOLDERS), source
@@ -264,9 +284,9 @@ class Machine:
         if "RaftMembership/Join" in command:
             self.swarm.rows["nodes"][self.node_id]["ManagerStatus"]["Addr"] = f"{self.address}:2377"
             command = ""
-        command = re.sub(r"(?<![\w/])/(?=(var/lib|run)/provision|etc/docker)", "./", command)
+        command = re.sub(r"(?<![\w/])/(?=(var/lib|run)/provision|etc/docker|srv/)", "./", command)
         if not re.search(
-            rf"{re.escape(str(self.root))}|\./var|docker (st|save|load|ps|swarm)", command
+            rf"{re.escape(str(self.root))}|\./(var|srv)|docker (st|save|load|ps|swarm)", command
         ):
             return subprocess.CompletedProcess(command, 0, b"", b"")
         self.write("raft", self.swarm.dump() if self.swarm else "")
@@ -349,6 +369,7 @@ class Machine:
                 }
             case ["volumes", "create"]:
                 self.path(body["Name"]).mkdir(parents=True, exist_ok=True)
+                self.volume_labels[body["Name"]] = body.get("Labels")
             case ["volumes", name] if self.path(name).parent.exists():
                 return self._volume(name)
             case ["containers", "json"]:
@@ -362,8 +383,9 @@ class Machine:
                     "State": {"Running": container.is_running},
                     "Image": _image_id(container.build),
                 }
-            case ["containers", name, "start"]:
+            case ["containers", name, "start" | "restart"]:
                 self.containers[name].is_running = True
+                self.containers[name].mount()
             case ["containers", name] if method == "DELETE":
                 del self.containers[name]
             case _:
@@ -395,6 +417,7 @@ class Machine:
             "Name": name,
             "Driver": "local",
             "Mountpoint": str(self.path(name)),
+            "Labels": self.volume_labels.get(name),
             "Options": self.volume_options.get(name),
         }
 

@@ -6,6 +6,7 @@ import json
 import secrets
 from datetime import UTC, datetime
 
+from provision.agent.docker.service_state import is_current
 from provision.agent.engine_api import EngineError
 from provision.cluster.survey.answers import meets
 
@@ -123,12 +124,12 @@ class Swarm:
                     task["Status"]["State"] = "shutdown"
                     self._reap(task, members)
         for service in self.rows["services"].values():
-            count = _count(service["Spec"])
-            states = [
-                self._fill(service, slot + 1, members)["Status"]["State"] for slot in range(count)
-            ]
+            slots = [(slot + 1, None) for slot in range(_count(service["Spec"]))]
+            if "Global" in service["Spec"]["Mode"]:
+                slots = [(0, node) for node in self._nodes(service, "active")]
+            states = [self._fill(service, *slot, members)["Status"]["State"] for slot in slots]
             service["ServiceStatus"] = {
-                "DesiredTasks": count,
+                "DesiredTasks": len(slots),
                 "RunningTasks": states.count("running"),
             }
 
@@ -149,13 +150,19 @@ class Swarm:
             and all(meets(node, text) for text in placement.get("Constraints") or ())
         ]
 
-    def _fill(self, service, slot, members):
+    def _free(self, service):
+        limit = (service["Spec"]["TaskTemplate"].get("Placement") or {}).get("MaxReplicas")
+        own = (t for t in self.rows["tasks"].values() if t["ServiceID"] == service["ID"])
+        used = [task.get("NodeID") for task in own if task["DesiredState"] == "running"]
+        return [n for n in self._nodes(service, "active") if not limit or used.count(n) < limit]
+
+    def _fill(self, service, slot, node, members):
         """Return the newest task of a slot, after starting it if possible."""
         spec = service["Spec"]
         tasks = [
             t
             for t in self.rows["tasks"].values()
-            if (t["ServiceID"], t["Slot"]) == (service["ID"], slot)
+            if (t["ServiceID"], t["Slot"], t.get("For")) == (service["ID"], slot, node)
         ]
         is_done = (
             tasks
@@ -163,7 +170,12 @@ class Swarm:
             and _is_current(tasks[-1], spec)
         )
         if not (is_done or any(task["DesiredState"] == "running" for task in tasks)):
-            fields = {"ServiceID": service["ID"], "Slot": slot, "DesiredState": "running"}
+            fields = {
+                "ServiceID": service["ID"],
+                "Slot": slot,
+                "For": node,
+                "DesiredState": "running",
+            }
             tasks.append(
                 self.add("tasks", spec["TaskTemplate"], Status={"State": "pending"}, **fields)
             )
@@ -171,10 +183,8 @@ class Swarm:
         waits = (spec.get("UpdateConfig") or {}).get("Order") != "start-first" and any(
             old["Status"]["State"] == "running" and not _is_current(old, spec) for old in tasks
         )
-        if not ("NodeID" in task or waits or "broken" in image) and (
-            nodes := self._nodes(service, "active")
-        ):
-            task["NodeID"] = nodes[-slot % len(nodes)]
+        if not ("NodeID" in task or waits or "broken" in image) and (nodes := self._free(service)):
+            task["NodeID"] = node or nodes[-slot % len(nodes)]
             task["Status"] = {
                 "State": "running",
                 "Timestamp": task["CreatedAt"],
@@ -199,14 +209,5 @@ def _count(spec):
 
 
 def _is_current(task, spec):
-    return task["Slot"] <= _count(spec) and all(
-        (task["Spec"].get(key) or 0) == (spec["TaskTemplate"].get(key) or 0)
-        for key in (
-            "ContainerSpec",
-            "ForceUpdate",
-            "LogDriver",
-            "Networks",
-            "Resources",
-            "RestartPolicy",
-        )
-    )
+    # Without its mode, a job is compared like any other service.
+    return task["Slot"] <= _count(spec) and is_current({"Spec": {**spec, "Mode": {}}}, task)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -103,14 +104,64 @@ def test_the_last_backup_of_lost_data_is_not_deleted(shop):
     assert [task.machine.rows("data") for task in shop.running()] == [rows]
 
 
-def test_a_backup_has_dumps_and_names_what_it_leaves_out(lab, repository):
-    lab.deploy(db=DB | {"labels": {"provision.dump": "echo tables"}}, twin=DB)
-    lab.create_service("web", "cache", replicas=2)
-    assert "cache is not saved" in lab.run("cluster backup")
+def test_a_failed_dump_fails_only_itself(lab, repository):
+    commands = {"good": "cat\necho tables", "empty": "true", "piped": "false | echo header"}
+    services = {n: {"image": "x:1", "labels": {"provision.dump": c}} for n, c in commands.items()}
+    lab.deploy(db=DB, twin=DB, **services)
+    lacks = lab.run("cluster backup", 1).partition("lacks:")[2]
+    assert [name for name in commands if f"dump of shop_{name}" in lacks] == ["empty", "piped"]
     backup, dump = Backup.open(repository, lab.store, None), io.BytesIO()
     backup.fetch(*backup.parts("dump"), dump)
     assert dump.getvalue() == b"tables\n"
     assert [list(part.services) for part in backup.parts("data")] == [["shop_db", "shop_twin"]]
+    items = json.loads(lab.run(f"cluster backups --backup {backup.entry.id} --json"))
+    assert [i["name"] for i in items if i["result"] == "missing"] == ["shop_empty", "shop_piped"]
+
+
+def test_an_image_without_its_layers_is_not_saved_but_the_others_are(lab, repository):
+    for name in ("holed:1", "web:1"):
+        lab.push(name, name)
+    lab.deploy(holed={"image": "holed:1"}, web={"image": "web:1"})
+    for machine in lab.machines.values():
+        machine.write("manifest.json", '[{"Config": "oci-layout", "Layers": ["absent"]}]')
+        machine.write("oci-layout", "{}")
+        subprocess.run(["tar", "-cf", "holed.tar", "oci-layout", "manifest.json"], cwd=machine.root)
+    assert "some layers" in lab.run("cluster backup", 1).partition("lacks:")[2]
+    parts = Backup.open(repository, lab.store, *listed(lab)).parts("images")
+    assert {name[:5] for part in parts for name in part.images} == {"web:1"}
+
+
+@pytest.mark.parametrize("moves", [False, True])
+def test_retention_keeps_the_last_backup_of_data_for_as_long_as_it_exists(shop, moves):
+    back_up(shop)
+    last, rows = back_up(shop)
+    if moves:
+        shop.run("cluster home shop_db --move --node 3")
+        shop[2].lose("data")
+    node = shop[3 if moves else 2]
+    shop.run("deploy rm shop --yes")
+    node.volume_labels["data"] = {"provision.data": "disposable"}
+    newest, _ = back_up(shop, "--keep-last 1")
+    assert list(listed(shop)) == [last, newest]
+    shop.run("cluster restore --volume data --yes")
+    assert node.rows("data") == rows
+    node.lose("data")
+    assert [back_up(shop, "--keep-last 1")[0]] == list(listed(shop))
+
+
+def test_retention_counts_a_silent_node_as_full_and_an_outdated_copy_as_none(shop):
+    shop[1].put("spare", "row")
+    shop[1].volume_labels["spare"] = {"com.docker.stack.namespace": "old"}
+    back_up(shop)
+    shop.run("cluster home shop_db --move --node 3")
+    last, _ = back_up(shop, "--keep-last 1")
+    assert list(listed(shop)) == [last]
+    shop[2].put("spare", "row")
+    shop[2].volume_labels = shop[1].volume_labels
+    last, _ = back_up(shop)
+    shop[2].power(on=False)
+    newest, _ = back_up(shop, "--keep-last 1")
+    assert list(listed(shop)) == [last, newest]
 
 
 def test_a_backup_without_consul_is_incomplete(unformed):
@@ -148,8 +199,6 @@ def test_an_unusable_backup_stops_no_service(shop, repository, monkeypatch):
     shop.refuse(RESTORE, "damaged", 1)
     shop.deploy(db=DB | {"volumes": ["other:/data"]})
     shop.refuse(RESTORE, "needs other")
-    shop.deploy(db=DB | {"deploy": {"replicas": 2, "labels": {"provision.data": "disposable"}}})
-    shop.refuse(RESTORE, "no longer is a single replica")
     monkeypatch.setattr("provision.data.contents.FORMAT", 0)
     shop.refuse(RESTORE, "later version", 4)
 

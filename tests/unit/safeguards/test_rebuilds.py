@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 import zipfile
 
 import pytest
@@ -116,3 +117,53 @@ def test_a_backup_writes_no_file_outside_the_clusters_directory(lab, repository)
     repository.store(contents.INDEX, "lab", tags, lambda file: file.write(content.getvalue()))
     lab.refuse(REBUILD, "unexpected file", 4)
     assert not list(lab.folder.rglob("outside"))
+
+
+def test_replicas_return_to_their_data_with_what_they_need_to_start(lab):
+    lab[1].put("/srv/certs", "key")
+    lab[1].put("/srv/cache", "page")
+    lab[1].entry["Availability"] = "pause"
+    web = DB | {"deploy": {"replicas": 2}}
+    lab.deploy(web=web)
+    lab[1].entry["Availability"] = "active"
+    proxy = {
+        "image": "proxy:1",
+        "volumes": ["/srv/certs:/certs:ro", "/srv/cache:/cache"],
+        "labels": {"provision.data": "disposable"},
+        "deploy": {"placement": {"constraints": ["node.hostname==lab-node-1"]}},
+    }
+    lab.deploy(web=web, proxy=proxy)
+    backup = lab.run("cluster backup").partition("saved backup ")[2][:8]
+    line = f"--cluster copy {REBUILD} --backup {backup}"
+    with lab.at("copy-node-1 POST /swarm/init"):
+        lab.run(line, 1)
+    first = lab.machines["copy-node-1"]
+    assert (first.rows("/srv/certs"), list(first.path("/srv/cache").iterdir())) == ({"key"}, [])
+    assert "now name copy-node-1" in lab.run(line)
+    copies = [t.machine for t in lab.running("shop_web") if t.machine.name.startswith("copy")]
+    assert {m.index: m.rows("data") for m in copies} == {n: lab[n].rows("data") for n in (2, 3)}
+    assert first in [task.machine for task in lab.running("shop_proxy")]
+
+
+def test_a_rebuild_fails_for_a_service_that_ran_and_cannot_start(shop):
+    only_here = {"placement": {"constraints": [f"node.id=={shop[3].node_id}"]}}
+    tied = {"image": "x:1", "deploy": only_here}
+    shop.deploy(db=DB, tied=tied, agent=tied | {"deploy": only_here | {"mode": "global"}})
+    shop.run(shop.compose("other", never={"image": "broken:1"}) + " --detach")
+    shop.run("cluster backup")
+    shop.run("down --yes")
+    error = shop.run(f"{REBUILD} --timeout 10", 1).partition("do not run:")[2]
+    assert re.findall(r"(\w+_\w+):", error) == ["shop_agent", "shop_tied"]
+    assert shop.place("shop_db") == 2
+
+
+def test_a_rebuild_keeps_the_read_only_files_of_a_server(lab):
+    for machine in lab.machines.values():
+        machine.put("/srv/certs", "old")
+    lab.deploy(web={"image": "x:1", "volumes": ["/srv/certs:/certs:ro"]})
+    lab.run("cluster backup")
+    for machine in lab.machines.values():
+        machine.leave()
+    lab[3].put("/srv/certs", "renewed")
+    lab.run(REBUILD)
+    assert lab[3].rows("/srv/certs") == {"old", "renewed"}

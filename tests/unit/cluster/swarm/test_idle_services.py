@@ -8,7 +8,7 @@ from provision.access.homes import label
 from provision.access.view import ClusterView
 from provision.cluster.swarm import pins, returning
 from provision.cluster.swarm.homes import at_home
-from provision.data.moving import wait_until_running
+from provision.data.steps.waiting import wait_until_running
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.task_histories import NODE, nodes_of, recorded
 

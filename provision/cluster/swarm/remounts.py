@@ -1,0 +1,102 @@
+"""Stop and restart the containers that use some data without having their home there.
+
+A journal is written first, so that ``resume`` also works after an interruption.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import Any
+
+from provision.access.homes import Homes, constraints, on_node, replicas
+from provision.access.view import NoAnswer
+from provision.agent.docker.service_state import is_job
+from provision.agent.engine_api import segment
+from provision.cluster.operation import Operation
+from provision.cluster.swarm.homes import replace_tasks, update
+from provision.terminal import clean
+
+JOURNAL = "remounting.json"
+"""The file in the cluster's directory. docs/reference/formats.md describes it."""
+
+_RESTART_TIMEOUT = 120
+
+
+def stop(
+    operation: Operation, homes: Homes, services: Sequence[str], nodes: Collection[str]
+) -> None:
+    """Scale replicated services to 0, and keep global ones off some nodes."""
+    for name in services:
+        if count := replicas(spec := homes.specs[name]):
+            _add(operation, "replicas", {name: count})
+            update(homes.engine, "services", name, partial(_scaled, old=count, new=0))
+        elif count is None:
+            texts = {f"node.id!={row['ID']}" for node, row in homes.entries if node in nodes}
+            added = sorted(texts - {*constraints(spec)})
+            _add(operation, "constraints", {name: added})
+            update(homes.engine, "services", name, partial(constrained, added=added))
+
+
+def note_users(operation: Operation, node: str, sources: Sequence[str]) -> None:
+    """Remember the containers that mount these sources now, so that ``resume`` replaces them."""
+    rows = on_node(operation.view, operation.cluster.node(node), "users", sources)
+    _add(operation, "containers", {row["id"]: [node, row["service"], row["name"]] for row in rows})
+
+
+def resume(operation: Operation, homes: Homes) -> None:
+    """Undo ``stop``, and replace the noted containers. Raises NoAnswer if the manager fails."""
+    journal, engine = _read(operation), homes.engine
+    changes = {s: partial(_scaled, old=0, new=n) for s, n in journal.get("replicas", {}).items()}
+    changes |= {
+        s: partial(constrained, removed=t) for s, t in journal.get("constraints", {}).items()
+    }
+    for name in changes.keys() & homes.specs.keys():
+        for _ in range(2):  # The version that a rollback returns to needs it too.
+            update(engine, "services", name, changes[name])
+    containers = journal.get("containers", {})
+    tasks = engine.get("/tasks", {"filters": {"desired-state": ["running"]}}) if containers else ()
+    staying = {(task["Status"].get("ContainerStatus") or {}).get("ContainerID") for task in tasks}
+    for name in {containers[i][1] for i in staying & containers.keys()} & homes.specs.keys():
+        if not is_job(homes.specs[name]):  # It would run again.
+            replace_tasks(engine, name)
+    for identity, (node, service, name) in containers.items():
+        if not service and node in operation.cluster.endpoints:
+            try:
+                own = operation.view.engine(
+                    operation.cluster.node(node),
+                    f"restart container {name}",
+                    timeout=_RESTART_TIMEOUT,
+                )
+                if any(row["Id"] == identity for row in own.get("/containers/json")):
+                    own.post(f"/containers/{segment(identity)}/restart")
+            except NoAnswer as error:
+                operation.progress(clean(f"warning: {error}; it may still see the previous files"))
+    (operation.cluster.store.directory / JOURNAL).unlink(missing_ok=True)
+
+
+def constrained(
+    spec: dict[str, Any], added: Sequence[str] = (), removed: Sequence[str] = ()
+) -> dict[str, Any]:
+    """Return a service's Spec with more or fewer constraints."""
+    texts = [text for text in dict.fromkeys([*constraints(spec), *added]) if text not in removed]
+    task = spec["TaskTemplate"]
+    placement = {**(task.get("Placement") or {}), "Constraints": texts}
+    return {**spec, "TaskTemplate": {**task, "Placement": placement}}
+
+
+def _scaled(spec: dict[str, Any], old: int, new: int) -> dict[str, Any]:
+    return {**spec, "Mode": {"Replicated": {"Replicas": new}}} if replicas(spec) == old else spec
+
+
+def _read(operation: Operation) -> dict[str, Any]:
+    file = operation.cluster.store.directory / JOURNAL
+    return json.loads(file.read_bytes()) if file.exists() else {}
+
+
+def _add(operation: Operation, key: str, entries: dict[str, Any]) -> None:
+    if entries:
+        store, journal = operation.cluster.store, _read(operation)
+        journal[key] = entries | journal.get(key, {})
+        store.write_file(store.directory / JOURNAL, json.dumps(journal))

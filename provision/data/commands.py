@@ -1,0 +1,127 @@
+"""Observe and plan the commands for data, and return their steps for the gate."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from provision.access.view import NoAnswer, Node
+from provision.cluster.act.steps import Action, Step
+from provision.cluster.operation import Operation
+from provision.cluster.swarm import returning
+from provision.data import contents, observe
+from provision.data.contents import Backup, Item, Result
+from provision.data.inventory.mounts import account
+from provision.data.planning import move
+from provision.data.planning.backup import inventory, plan_backup
+from provision.data.planning.placement import Plan
+from provision.data.planning.restore import Request, plan_restore, select
+from provision.data.restic import Repository, needs_creation
+from provision.data.snapshot import Snapshot
+from provision.data.steps.expiry import Expire
+from provision.data.steps.saving import BackupRun, CreateRepository
+from provision.errors import UsageError
+from provision.terminal import clean
+
+
+def back_up(
+    backup: BackupRun, keep: Mapping[str, int], *, init: bool = False
+) -> tuple[list[Step], list[Item]]:
+    """Return the steps of a backup, and the table of what it saves and leaves out."""
+    operation, repository = backup.operation, backup.repository
+    if Path(repository.location).is_relative_to(operation.cluster.store.directory):
+        raise UsageError(
+            f"{repository} would be deleted together with the cluster",
+            hint="use another --repository",
+        )
+    is_new = needs_creation(repository, operation.cluster.store, init=init)
+    snapshot = observe.with_images(operation, observe.observe(operation))
+    read_only = {i.name for i in account(snapshot) if i.result is Result.SAVED and i.is_read_only}
+    snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
+    snapshot = observe.with_registries(operation, snapshot)
+    items = inventory(snapshot)
+    steps = [
+        *([CreateRepository(str(repository))] if is_new else []),
+        *plan_backup(snapshot, items),
+    ]
+    if keep and not any(item.result is Result.MISSING for item in items):
+        steps.append(Expire(keep, snapshot))
+    return [step.bound(backup) for step in steps], items
+
+
+def restore(
+    operation: Operation, repository: Repository, named: str | None, request: Request
+) -> list[Step]:
+    """Return the steps that restore data from the named backup, or the latest one that has it."""
+    cluster, snapshot = operation.cluster, observe.observe(operation)
+    request = replace(request, node=request.node and cluster.node(request.node).name)
+    with suppress(UsageError):  # The node of the backup may be gone.
+        request = replace(request, origin=request.origin and cluster.node(request.origin).name)
+    names = set[str]()
+    for entry in contents.candidates(repository, cluster.store, named):
+        backup = Backup.read(repository, entry)
+        if select(snapshot, backup, request):
+            break
+        for part in backup.parts("data"):
+            names |= {*(part.paths if request.volume else part.services)}
+    else:
+        raise UsageError(
+            f"{f'backup {named}' if named else repository} has no {request}",
+            hint=f"it has {', '.join(sorted(names)) or 'no data'}; `provision cluster backups "
+            "--backup ID` lists their nodes",
+        )
+    saved = {source for part in backup.parts("data") for source in part.paths}
+    snapshot = observe.with_copies(operation, snapshot, saved)
+    if entry.cluster_id != cluster.store.read_identity():
+        operation.progress("warning: the backup is from another cluster, or from before a rebuild")
+    return _planned(operation, snapshot, partial(plan_restore, backup=backup, request=request))
+
+
+def evacuation(operation: Operation, node: Node, wait: float) -> list[Step]:
+    """Return the steps that move all single replicas with data off a node."""
+    planner = partial(move.plan_evacuation, node=node.name, wait=wait)
+    return _planned(operation, observe.observe(operation), planner)
+
+
+def rehoming(
+    operation: Operation, service: str, named: str | None, *, with_data: bool, empty: bool
+) -> list[Step]:
+    """Return the steps of `cluster home`."""
+    node = named and operation.cluster.node(named).name
+    planner = partial(move.plan_home, service=service, named=node, with_data=with_data, empty=empty)
+    return _planned(operation, observe.observe(operation), planner)
+
+
+def _planned(
+    operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan]
+) -> list[Step]:
+    """Plan twice, because only the files that get out of use are worth measuring."""
+    snapshot = observe.with_images(operation, snapshot)
+    effects = (effect for step in planner(snapshot).steps for effect in step.effects())
+    sources = {e.name for e in effects if e.verb == "keep" and e.kind in ("volume", "folder")}
+    plan = planner(observe.with_copies(operation, snapshot, sources, measure=True))
+    steps = [
+        replace(
+            step.bound(operation),
+            run=partial(_run, step, operation),
+            question=clean(plan.question),
+            terminal_only=plan.terminal_only,
+        )
+        for step in plan.steps
+    ]
+    first = [replace(s, details=[*map(clean, plan.notes), *s.details]) for s in steps[:1]]
+    return first + steps[1:]
+
+
+def _run(step: Action[Operation], operation: Operation) -> None:
+    """Run a step. After a failure, start the services where their data is complete."""
+    try:
+        step.run(operation)
+    except BaseException:
+        if (operation.cluster.store.directory / returning.MOVING).exists():
+            with suppress(NoAnswer):  # The next command does it.
+                returning.label_homes(operation)
+        raise

@@ -1,0 +1,48 @@
+"""Decide which expired backups stay, because they are the last ones with some data."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from provision.access.homes import setting
+from provision.data.contents import DUMP, Part, Result
+from provision.data.inventory.mounts import account
+from provision.data.snapshot import Snapshot
+
+Key = tuple[str, str]
+"""A node and a source, or "" and the name of a dump."""
+
+
+def keys_of(parts: Iterable[Part]) -> set[Key]:
+    return {
+        key
+        for part in parts
+        for key in (
+            [("", part.name)] if part.kind == "dump" else [(part.node, s) for s in part.paths]
+        )
+    }
+
+
+def unprotected(snapshot: Snapshot, sources: Collection[str], saved: Collection[Key]) -> set[Key]:
+    """Return the copies of these sources that exist, or may, and that the newest backup lacks."""
+    outdated = {(i.node, i.name) for i in account(snapshot) if i.result is Result.OUTDATED}
+    dumps = {f"{name}.dump" for name, spec in snapshot.specs.items() if setting(spec, DUMP)}
+    keys = {("", name) for name in dumps & {*sources}}
+    for node in snapshot.nodes:
+        for source in sources:
+            copy = snapshot.copy(node, source)
+            if node in snapshot.silent or not copy.is_empty or not copy.is_local:
+                keys.add((node, source))
+    return keys - outdated - {*saved}
+
+
+def last_holders(backups: Mapping[str, Collection[Key]], keys: Iterable[Key]) -> dict[str, str]:
+    """Return the newest backup with each copy, and its source. ``backups`` has the oldest first."""
+    holders = {}
+    for node, source in sorted(keys):
+        exact = [name for name, own in backups.items() if (node, source) in own]
+        # The data may have moved to another node since.
+        similar = [name for name, own in backups.items() if any(s == source for _, s in own)]
+        for name in (exact or similar)[-1:]:
+            holders[name] = source
+    return holders

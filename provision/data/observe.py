@@ -1,0 +1,227 @@
+"""Read the snapshot of a cluster's data. All functions change nothing, and may raise NoAnswer."""
+
+from __future__ import annotations
+
+import copy
+import posixpath
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import PurePosixPath
+
+from provision.access import homes
+from provision.access.swarm import answering_manager
+from provision.access.view import ClusterView, Node
+from provision.agent.data import STACK_FOLDERS
+from provision.agent.docker.images import content_of, find_image
+from provision.agent.docker.registries import registry_of
+from provision.agent.docker.stack_specs import STACK_LABEL
+from provision.agent.task import ModuleFailed
+from provision.cluster.connections.engines import engine_of
+from provision.cluster.images.source import registry_digest
+from provision.cluster.operation import Operation
+from provision.data.inventory.images import references
+from provision.data.inventory.mounts import can_be_saved
+from provision.data.snapshot import (
+    ANONYMOUS,
+    INCLUDE,
+    Container,
+    Image,
+    Mount,
+    Snapshot,
+    declared_mounts,
+    included_targets,
+    source_of,
+)
+from provision.errors import ProvisionError
+from provision.stacks.observe import DENIED, REGISTRY_TIMEOUT
+from provision.stacks.planning.volumes import holds_data, kept_name
+from provision.stacks.releases import Releases
+from provision.stacks.specs import Row, is_within, mounts, put_mount, repository, stack_of
+from provision.stacks.steps.data import KeepVolume
+from provision.threads import ThreadPool
+
+
+def observe_swarm(operation: Operation) -> Snapshot:
+    """Return what a manager knows."""
+    view = operation.view
+    engine = view.engine(answering_manager(view), "read the swarm's services")
+    services, configs = engine.get("/services"), engine.get("/configs")
+    encryption = engine.get("/swarm")["Spec"].get("EncryptionConfig") or {}
+    return Snapshot(
+        homes.Layout.of(view.nodes, services, engine.get("/nodes"), configs),
+        [node.name for node in sorted(view.nodes, key=lambda node: node.swarm != "manager")],
+        [node.name for node in view.managers],
+        services,
+        engine.get("/tasks"),
+        [s for release in Releases(configs, "").by_id.values() for s in release.services.values()],
+        bool(encryption.get("AutoLockManagers")),
+    )
+
+
+def observe(operation: Operation) -> Snapshot:
+    """Return the swarm with the containers, volumes and folders of all nodes that answer."""
+    swarm, view = observe_swarm(operation), operation.view
+    known = {source for home in swarm.layout.records.values() for source in home.data}
+    for spec in (*swarm.specs.values(), *swarm.earlier):
+        known |= {mount.source for mount in declared_mounts(spec) if "{{" not in mount.source}
+    containers, volumes, copies = list[Container](), {}, dict[str, Mapping[str, homes.Copy]]()
+
+    def ask(node: Node) -> tuple[()]:
+        with suppress(ProvisionError):  # no sudo
+            engine = view.engine(node, "list its containers and volumes")
+            rows = engine.get("/volumes").get("Volumes") or ()
+            names = {row["Name"]: source_of(row["Name"], row.get("Options")) for row in rows}
+            volumes[node.name] = {names[row["Name"]]: row.get("Labels") or {} for row in rows}
+            listed = engine.get("/containers/json", {"all": True})
+            containers.extend(own := [_container(node.name, row, names) for row in listed])
+            sources = known | {mount.source for c in own for mount in c.mounts}
+            sources |= {name for name in names.values() if not ANONYMOUS.fullmatch(name)}
+            sources |= set(_stack_folders(view, node, sources))
+            # The last path makes a node without any data answer too.
+            asked = [*filter(can_be_saved, sources), f"{STACK_FOLDERS}/.none"]
+            copies.update(homes.find_copies(replace(view, nodes=[node]), asked))
+        return ()
+
+    view.for_each(view.nodes, ask)
+    containers.sort(key=lambda container: (container.name, container.node))
+    copies = {node: copies[node] for node in swarm.nodes if node in copies}
+    return _with_names(replace(swarm, containers=containers, volumes=volumes, copies=copies))
+
+
+def _container(node: str, row: Row, sources: dict[str, str]) -> Container:
+    return Container(
+        row["Id"],
+        min(row.get("Names") or [""], key=len).lstrip("/"),
+        node,
+        row["State"] in ("running", "paused", "restarting"),
+        row.get("Labels") or {},
+        [
+            Mount(
+                sources.get(m["Name"], m["Name"])
+                if m.get("Name")
+                else source_of(m["Source"], None),
+                posixpath.normpath(m["Destination"]),
+                m["RW"],
+            )
+            for m in row.get("Mounts") or ()
+            if m["Type"] in ("volume", "bind")
+        ],
+    )
+
+
+def _stack_folders(view: ClusterView, node: Node, known: Collection[str]) -> Iterator[str]:
+    """Yield the folders of projects that no service, release or home names any more."""
+    own = [source for source in known if source.startswith(f"{STACK_FOLDERS}/")]
+    inner = (PurePosixPath(source).relative_to(STACK_FOLDERS) for source in own)
+    parents = {f"./{parent}" for path in inner for parent in path.parents[:-2]}
+    script = f'cd {STACK_FOLDERS} && find ./* "$@" -mindepth 1 -maxdepth 1 -print0'
+    for name in view.run(node, "sh", "-c", script, "sh", *sorted(parents)).stdout.split("\0"):
+        path = posixpath.normpath(f"{STACK_FOLDERS}/{name}")
+        is_known = any(is_within(path, source) or is_within(source, path) for source in own)
+        if name and not is_known and ".provision-" not in name:
+            yield path
+
+
+def _with_names(snapshot: Snapshot) -> Snapshot:
+    """Show the anonymous volumes that hold the data of single replicas as named ones."""
+    specs = {name: copy.deepcopy(dict(spec)) for name, spec in snapshot.specs.items()}
+    copies = {node: dict(own) for node, own in snapshot.copies.items()}
+    unnamed = defaultdict[str, list[KeepVolume]](list)
+
+    def named(container: Container, mount: Mount) -> Mount:
+        spec, own = specs.get(container.service), copies.get(container.node, {})
+        if not (
+            spec and homes.replicas(spec) == 1 and container.is_running and mount.source in own
+        ):
+            return mount
+        is_wanted = mount.target in included_targets(homes.setting(spec, INCLUDE))
+        if (
+            not ANONYMOUS.fullmatch(mount.source)
+            or mounts(spec).get(mount.target, {}).get("Source")
+            or homes.setting(spec, homes.SETTING) == homes.DISPOSABLE
+            or not (is_wanted or holds_data(spec, mount.target))
+        ):
+            return mount
+        name, files = kept_name(spec["Name"], mount.target), mount.source
+        is_taken = any(m.source == name for s in specs.values() for m in declared_mounts(s))
+        is_filled = not snapshot.copy(container.node, name).is_empty
+        if is_filled and own[files].is_empty and not is_taken:
+            files = name  # An interrupted command has already renamed the folder.
+        elif is_filled or is_taken:
+            name = kept_name(f"{spec['Name']}-{files[:8]}", mount.target)
+        labels = {STACK_LABEL: stack_of(spec)} if stack_of(spec) else {}
+        step = KeepVolume(container.node, files, name, labels, mount.target)
+        unnamed[container.service].append(step)
+        put_mount(spec, mount.target, step.mount)
+        own[name] = own.pop(files)
+        return replace(mount, source=name)
+
+    containers = [replace(c, mounts=[named(c, m) for m in c.mounts]) for c in snapshot.containers]
+    layout = replace(snapshot.layout, specs=specs)
+    return replace(
+        snapshot, layout=layout, containers=containers, copies=copies, unnamed=dict(unnamed)
+    )
+
+
+def with_copies(
+    operation: Operation, snapshot: Snapshot, sources: Collection[str], *, measure: bool = False
+) -> Snapshot:
+    """Add further sources, or the sizes of known ones."""
+    sources = {*sources} - {step.name for steps in snapshot.unnamed.values() for step in steps}
+    if not sources:
+        return snapshot
+    view = operation.view
+    nodes = [node for node in view.nodes if node.name in snapshot.copies]
+    added = homes.find_copies(replace(view, nodes=nodes), sources, measure=measure)
+    copies = {n: {**own, **added[n]} for n, own in snapshot.copies.items() if n in added}
+    return replace(snapshot, copies=copies)
+
+
+def with_images(operation: Operation, snapshot: Snapshot) -> Snapshot:
+    """Add the images of all services and releases."""
+    wanted = references(snapshot)
+
+    def read(node: str) -> dict[str, Image] | None:
+        with suppress(ProvisionError, ModuleFailed):
+            engine = engine_of(operation.cluster, node)
+            with engine.keep_alive():
+                return {
+                    name: Image(row["Id"], content_of(row), registry_digest(engine, name))
+                    for name in wanted
+                    if (row := find_image(engine, name))
+                }
+        return None
+
+    nodes = list(snapshot.copies) if wanted else []
+    with ThreadPool(16) as pool:
+        answers = dict(zip(nodes, pool.map(read, nodes), strict=True))
+    images = {i: {n: own[i] for n, own in answers.items() if own and i in own} for i in wanted}
+    copies = {n: own for n, own in snapshot.copies.items() if answers.get(n, {}) is not None}
+    return replace(snapshot, images=images, copies=copies)
+
+
+def with_registries(operation: Operation, snapshot: Snapshot) -> Snapshot:
+    """Ask the registries without a login, which may have expired when the backup is needed."""
+    own = {
+        "localhost",
+        "127.0.0.1",
+        *(t for n in operation.cluster.nodes for t in (n.address, n.name)),
+    }
+
+    def ask(name: str) -> tuple[str, str]:
+        node, image = next(iter(snapshot.images[name].items()))
+        try:
+            engine = engine_of(operation.cluster, node).waiting(REGISTRY_TIMEOUT)
+            engine.get(f"/distribution/{repository(name)}@{image.digest}/json")
+            if "@" not in name:
+                engine.get(f"/distribution/{name}/json")
+        except (ProvisionError, ModuleFailed) as error:
+            return name, "private" if DENIED.search(error.message) else ""
+        # A registry inside the cluster is lost with it, and returns under another address.
+        return name, "private" if registry_of(name).rsplit(":", 1)[0] in own else "public"
+
+    pulled = [n for n, i in snapshot.images.items() if i and all(x.digest for x in i.values())]
+    with ThreadPool(8) as pool:
+        return replace(snapshot, registries=dict(pool.map(ask, pulled)))

@@ -1,0 +1,1 @@
+"""The steps of backups, and those that restores, moves and rebuilds share."""

@@ -1,0 +1,106 @@
+"""Bring the images of a backup to new nodes.
+
+Only a pull gives an image its registry's digest. A saved one therefore gets a tag of its own, which
+its services use if they cannot pull it.
+"""
+
+from __future__ import annotations
+
+import copy
+from dataclasses import dataclass, field
+from functools import partial
+from typing import IO
+
+from provision.agent.docker.images import content_of, find_image
+from provision.agent.docker.registries import full_name, registry_of
+from provision.cluster.act.steps import Action
+from provision.cluster.connections import node_ssh
+from provision.cluster.connections.engines import engine_errors, engine_of, manager_of
+from provision.cluster.data import archives
+from provision.cluster.images.names import add_name, version_name
+from provision.cluster.operation import Operation
+from provision.cluster.swarm.homes import update
+from provision.data.contents import Backup, Part
+from provision.data.observe import observe_swarm
+from provision.stacks.releases import History
+from provision.stacks.specs import Spec, container, image_of
+from provision.stacks.steps.waiting import FAILED_PULL
+from provision.terminal import clean
+from provision.waiting import attempts
+
+
+def _tags(part: Part) -> dict[str, str]:
+    """Return the tag for each image that services name by its digest."""
+    return {
+        name: version_name(full_name(name.partition("@")[0]), content)
+        for name, content in part.images.items()
+        if "@" in name
+    }
+
+
+@dataclass(frozen=True)
+class LoadImages(Action[Operation]):
+    backup: Backup = field(repr=False)
+    part: Part
+    node: str
+
+    def describe(self) -> str:
+        return f"load images on {self.node}"
+
+    def run(self, operation: Operation) -> None:
+        def load(archive: IO[bytes]) -> None:
+            command = "docker load --quiet"
+            node_ssh.stream(operation.cluster, self.node, command, root=True, stdin=archive)
+
+        operation.progress(f"{self.node}: loading images")
+        archives.pipe(partial(self.backup.fetch, self.part), load)
+        if not (tags := _tags(self.part)):
+            return
+        engine = engine_of(operation.cluster, self.node)
+        with engine_errors(self.node), engine.keep_alive():
+            rows = (
+                find_image(engine, row["Id"]) for row in engine.get("/images/json", {"all": True})
+            )
+            loaded = {content_of(row): row["Id"] for row in rows if row}
+            for name, tag in tags.items():
+                if identity := loaded.get(self.part.images[name]):
+                    add_name(engine, identity, tag)
+                else:
+                    operation.progress(clean(f"warning: {self.node} has not loaded {name}"))
+
+
+def use_saved_images(operation: Operation, backup: Backup, timeout: float) -> None:
+    """Wait until services have tried to pull. Replace the images of the registries that fail."""
+    tags = {name: tag for part in backup.parts("images") for name, tag in _tags(part).items()}
+    for _ in attempts(timeout, 1) if tags else ():
+        swarm = observe_swarm(operation)
+        images = {n: image_of(spec) for n, spec in swarm.specs.items() if image_of(spec) in tags}
+        images = {name: image for name, image in images.items() if not swarm.health[name].is_done}
+        failing = {
+            registry_of(image)
+            for name, image in images.items()
+            if any(
+                FAILED_PULL.search(t["Status"].get("Err", ""))
+                for t in swarm.health[name].failed + swarm.health[name].dead
+            )
+        }
+        if saved := {image: tag for image, tag in tags.items() if registry_of(image) in failing}:
+            with engine_errors():
+                manager = manager_of(operation.cluster)[1]
+                History(manager, "").change(partial(_with_image, saved))
+                for name in (name for name, image in images.items() if image in saved):
+                    update(manager, "services", name, partial(_with_image, saved))
+                    operation.progress(
+                        clean(
+                            f"note: service {name} cannot pull its image, and runs the saved one "
+                            f"as {saved[images[name]]}"
+                        )
+                    )
+        elif not any(swarm.health[name].missing for name in images):
+            return
+
+
+def _with_image(tags: dict[str, str], spec: Spec) -> Spec:
+    spec = copy.deepcopy(spec)
+    container(spec)["Image"] = tags.get(image_of(spec), image_of(spec))
+    return spec

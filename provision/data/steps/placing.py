@@ -1,0 +1,284 @@
+"""Steps that put data in place, and stop and start its services. None of them deletes a file.
+
+From ``Stop`` to ``Start``, the journal lets the next command start the services again. They keep
+their old homes until ``SetHomes`` has recorded the new ones.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from functools import partial
+
+from provision.access.homes import Home, Homes, constraint, label, on_node
+from provision.access.swarm import answering_manager
+from provision.agent.engine_api import Engine
+from provision.cluster.act.steps import Action
+from provision.cluster.data import archives
+from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
+from provision.cluster.swarm import pins, remounts, returning
+from provision.cluster.swarm.homes import marked, record, set_labels, update
+from provision.data.contents import Backup, Part
+from provision.errors import MachineError
+from provision.stacks.specs import Spec, put_mount
+from provision.stacks.steps.data import KeepVolume
+from provision.terminal import clean
+from provision.waiting import attempts
+
+STOP_TIMEOUT = 120.0
+"""Seconds to wait until no container writes to the data."""
+
+Labels = Mapping[str, Mapping[str, str]]
+"""Sources, each with the labels that it gets if it is a new volume."""
+
+
+@dataclass(frozen=True)
+class Unpack(Action[Operation]):
+    """Unpack sources of a backup beside the present ones, which do not change."""
+
+    backup: Backup = field(repr=False)
+    part: Part
+    node: str
+    sources: Sequence[str]
+
+    def describe(self) -> str:
+        origin = f", as saved from {self.part.node}" if self.part.node != self.node else ""
+        return f"unpack {', '.join(self.sources)} on {self.node}{origin}"
+
+    def run(self, operation: Operation) -> None:
+        operation.progress(clean(f"{self.node}: unpacking {', '.join(self.sources)}"))
+        paths = {source: self.part.paths[source] for source in self.sources}
+        labels = {source: self.part.labels.get(source, {}) for source in paths}
+        receive = partial(
+            archives.unpack_all,
+            operation.cluster,
+            self.node,
+            paths,
+            labels,
+            progress=operation.progress,
+        )
+        archives.pipe(partial(self.backup.fetch, self.part), receive)
+
+
+@dataclass(frozen=True)
+class Transfer(Action[Operation]):
+    """Copy sources to another node, beside the present ones there."""
+
+    origin: str
+    node: str
+    sources: Labels
+    changes: Sequence[Effect]
+
+    def describe(self) -> str:
+        return f"copy {', '.join(self.sources)} from {self.origin} to {self.node}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.changes
+
+    def run(self, operation: Operation) -> None:
+        cluster, sources = operation.cluster, list(self.sources)
+        operation.progress(clean(self.describe().replace("copy", "copying", 1)))
+        copies = on_node(operation.view, cluster.node(self.origin), "examine", sources, False)
+        paths = {source: copy["path"] for source, copy in copies.items()}
+        archives.pipe(
+            partial(archives.pack, cluster, self.origin, sources, progress=operation.progress),
+            partial(archives.unpack_all, cluster, self.node, paths, self.sources),
+        )
+
+
+@dataclass(frozen=True)
+class Tie(Action[Operation]):
+    """Keep services with their data, before anything replaces their tasks.
+
+    Parameters:
+        homes: the single replicas that get a home where they are.
+        replicas: the services that are pinned until they run again, with their tasks per node.
+        volumes: the anonymous volumes that get names, by service.
+    """
+
+    homes: Sequence[Home]
+    replicas: Mapping[str, Mapping[str, int]]
+    volumes: Mapping[str, Sequence[KeepVolume]]
+
+    def describe(self) -> str:
+        names = {*(home.service for home in self.homes), *self.replicas, *self.volumes}
+        return f"keep {', '.join(sorted(names))} from starting on another node"
+
+    def effects(self) -> Sequence[Effect]:
+        return [
+            Effect("keep", "volume", step.name, step.node, f"so far anonymous, at {step.target}")
+            for steps in self.volumes.values()
+            for step in steps
+        ]
+
+    def run(self, operation: Operation) -> None:
+        view, cluster = operation.view, operation.cluster
+        for home in self.homes:
+            record(Homes.read(view), home)
+        hosts = {node.name: node.host_name or node.name for node in view.nodes}
+        counts = {s: {hosts.get(n, n): own[n] for n in own} for s, own in self.replicas.items()}
+        pins.pin(operation, answering_manager(view), counts)
+        for service, steps in self.volumes.items():
+            for step in (step for step in steps if step.anonymous != step.name):
+                arguments = step.anonymous, step.name, step.labels
+                on_node(view, cluster.node(step.node), "rename_volume", *arguments)
+            add_mounts(Homes.read(view).engine, service, [step.mount for step in steps])
+
+
+def add_mounts(engine: Engine, service: str, mounts: Sequence[Spec]) -> None:
+    """Give a service, and the version that Swarm rolls back to, names for anonymous volumes."""
+
+    def mounted(spec: Spec) -> Spec:
+        for mount in mounts:
+            put_mount(spec, mount["Target"], mount)
+        return spec
+
+    for _ in range(2):
+        update(engine, "services", service, mounted)
+
+
+@dataclass(frozen=True)
+class Stop(Action[Operation]):
+    """Stop the writers of some data, and wait for their last writes.
+
+    Parameters:
+        homes: these lose their label, which stops the tasks without changing the services.
+        others: writers without a home.
+        sources: the data, by node.
+    """
+
+    homes: Sequence[str]
+    others: Sequence[str]
+    sources: Mapping[str, Sequence[str]]
+    changes: Sequence[Effect]
+
+    def describe(self) -> str:
+        names = dict.fromkeys(effect.name for effect in self.changes if effect.verb != "keep")
+        return f"stop {', '.join(names)}" if names else "check that nothing writes to the data"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.changes
+
+    def run(self, operation: Operation) -> None:
+        homes, cluster = Homes.read(operation.view), operation.cluster
+        cluster.store.write_file(cluster.store.directory / returning.MOVING, "[]")
+        for service in self.homes:
+            for _, row in homes.labeled(service):
+                set_labels(homes.engine, row["ID"], {label(service): None})
+        remounts.stop(operation, homes, self.others, self.sources)
+        for node, sources in self.sources.items():
+            for _ in attempts(STOP_TIMEOUT):
+                if not (writers := on_node(operation.view, cluster.node(node), "writers", sources)):
+                    break
+            else:
+                raise MachineError(
+                    f"the data is unchanged, because containers do not stop: {', '.join(writers)}",
+                    host=node,
+                    hint="stop them, and run the same command again",
+                )
+
+
+@dataclass(frozen=True)
+class Switch(Action[Operation]):
+    """Put unpacked files, or none, in place of the present ones, which are kept.
+
+    A container keeps the folder that it has mounted, so ``Start`` replaces all that run now.
+    """
+
+    node: str
+    sources: Sequence[str]
+    is_empty: bool = False
+    changes: Sequence[Effect] = ()
+
+    def describe(self) -> str:
+        verb = "empty" if self.is_empty else "switch to the new files of"
+        return f"{verb} {', '.join(self.sources)} on {self.node}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.changes
+
+    def run(self, operation: Operation) -> None:
+        remounts.note_users(operation, self.node, self.sources)
+        archives.switch(operation, self.node, self.sources, empty=self.is_empty)
+        remounts.note_users(operation, self.node, self.sources)
+
+
+@dataclass(frozen=True)
+class SetHomes(Action[Operation]):
+    """Mark the data of services on their nodes, and put these homes into the journal.
+
+    Parameters:
+        outdated: by node, the copies that no longer count.
+    """
+
+    homes: Sequence[Home]
+    labels: Labels
+    outdated: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    changes: Sequence[Effect] = ()
+
+    def describe(self) -> str:
+        return f"record the home of {', '.join(f'{h.service} on {h.node}' for h in self.homes)}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.changes
+
+    def run(self, operation: Operation) -> None:
+        view, store = operation.view, operation.cluster.store
+        homes = [
+            marked(view, h.service, h.node, {s: self.labels.get(s, {}) for s in h.data})
+            for h in self.homes
+        ]
+        store.write_file(store.directory / returning.MOVING, json.dumps(list(map(asdict, homes))))
+        for node, sources in self.outdated.items():
+            on_node(view, operation.cluster.node(node), "unmark", sources)
+
+
+@dataclass(frozen=True)
+class Follow(Action[Operation]):
+    """Let services that only read some data run at its home, wherever that is."""
+
+    readers: Sequence[str]
+    leader: str
+
+    def describe(self) -> str:
+        return f"let {', '.join(self.readers)} follow the home of {self.leader}"
+
+    def run(self, operation: Operation) -> None:
+        for service in self.readers:
+            change = partial(remounts.constrained, added=[constraint(self.leader)])
+            update(Homes.read(operation.view).engine, "services", service, change)
+
+
+@dataclass(frozen=True)
+class Start(Action[Operation]):
+    """Apply the journal: label the homes, start the writers, and restart the readers."""
+
+    homes: Sequence[Home]
+
+    def describe(self) -> str:
+        return "let the services run with that data"
+
+    def run(self, operation: Operation) -> None:
+        returning.label_homes(operation)
+        for home in self.homes:
+            operation.progress(clean(f"service {home.service} has its home on {home.node}"))
+
+
+@dataclass(frozen=True)
+class Reserve(Action[Operation]):
+    """Choose the home of a service before its deployment."""
+
+    service: str
+    node: str
+
+    def describe(self) -> str:
+        return f"reserve {self.node} for {self.service}"
+
+    def details(self) -> Sequence[str]:
+        later = f"it gets its home on {self.node} when it is deployed"
+        return [f"there is no service {self.service} now; {later}"]
+
+    def run(self, operation: Operation) -> None:
+        record(Homes.read(operation.view), Home(self.service, self.node, "", []))

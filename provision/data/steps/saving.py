@@ -1,0 +1,274 @@
+"""The steps of a backup. If a node fails in one, the others still run."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import shlex
+import tempfile
+import zipfile
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import IO, Any
+
+from provision.access.view import NoAnswer
+from provision.cluster.act.steps import Action
+from provision.cluster.connections import node_ssh
+from provision.cluster.consul import backup as consul_backup
+from provision.cluster.data import archives, last_backup
+from provision.cluster.images.export import export
+from provision.cluster.operation import SwarmOperation
+from provision.cluster.swarm import backup as swarm_backup
+from provision.data import contents
+from provision.data.contents import Item, Part, Result
+from provision.data.restic import EmptyInput, Repository, RepositoryError
+from provision.data.snapshot import Image
+from provision.errors import MachineError
+from provision.terminal import clean
+
+_FILES = ("state.json", "id_ed25519", "id_ed25519.pub")
+_FOLDERS = "group_vars host_vars tls consul grants registry software examples"
+
+_IN_TASK = (
+    'id=$(docker ps -q -f "label=com.docker.swarm.service.name=$0" | head -1); '
+    'exec docker exec -i "${id:?no task runs}" sh -c "$1"'
+)
+# The dash of Debian 12 has no pipefail, but such images have bash.
+_STRICT_SHELL = (
+    "(set -o pipefail) 2>/dev/null && exec sh -o pipefail -es; "
+    "command -v bash >/dev/null && exec bash --posix -O xpg_echo -o pipefail -es; exec sh -es"
+)
+
+
+@dataclass
+class BackupRun:
+    """One backup, and what its steps have achieved.
+
+    Attributes:
+        missing, failed_dumps: what it lacks, each with the reason.
+        identity: its ID, once its index is stored.
+    """
+
+    operation: SwarmOperation
+    repository: Repository
+    token: str = field(default_factory=lambda: secrets.token_hex(8))
+    parts: list[Part] = field(default_factory=list)
+    missing: list[str] = field(default_factory=list)
+    failed_dumps: list[str] = field(default_factory=list)
+    identity: str = ""
+
+    @property
+    def cluster_tag(self) -> str:
+        return f"cluster={self.operation.cluster.store.read_identity()}"
+
+    @property
+    def failures(self) -> list[str]:
+        return [*self.missing, *self.failed_dumps]
+
+    def store(self, name: str, tags: Sequence[str], source: Any) -> str:
+        tags = [*tags, self.cluster_tag, f"run={self.token}"]
+        return self.repository.store(name, self.operation.cluster.name, tags, source)
+
+    def add(self, part: Part, write: Callable[[IO[bytes]], object]) -> str:
+        """Store a part, and return "" or why its node has failed."""
+        try:
+            self.parts.append(replace(part, snapshot=self.store(part.name, [contents.PART], write)))
+        except EmptyInput:
+            return "it printed nothing"
+        except RepositoryError:
+            raise
+        except MachineError as error:
+            return error.message or "it failed without a message"
+        return ""
+
+    def announce(self, step: Action[BackupRun]) -> None:
+        self.operation.progress(clean(step.describe().replace("save", "saving", 1)))
+
+
+@dataclass(frozen=True)
+class CreateRepository(Action[BackupRun]):
+    place: str
+
+    def describe(self) -> str:
+        return f"create the repository {self.place}"
+
+    def run(self, backup: BackupRun) -> None:
+        backup.repository.run("init")
+        backup.operation.progress(f"note: created the repository {self.place}")
+
+
+@dataclass(frozen=True)
+class SaveData(Action[BackupRun]):
+    """Save sources of one node as they are at one moment, under the names in ``part``."""
+
+    part: Part
+    sources: Sequence[str]
+
+    def describe(self) -> str:
+        users = ", ".join(self.part.services)
+        return f"save {', '.join(self.part.paths)}{users and f' of {users}'} on {self.part.node}"
+
+    def run(self, backup: BackupRun) -> None:
+        backup.announce(self)
+        operation, node = backup.operation, self.part.node
+        pack = partial(
+            archives.pack, operation.cluster, node, self.sources, progress=operation.progress
+        )
+        if reason := backup.add(self.part, pack):
+            backup.missing.append(f"{self.describe().removeprefix('save ')}: {reason}")
+
+
+@dataclass(frozen=True)
+class SaveDump(Action[BackupRun]):
+    service: str
+    node: str
+    command: str = field(repr=False)
+
+    def describe(self) -> str:
+        return f"save the dump of {self.service}"
+
+    def run(self, backup: BackupRun) -> None:
+        def write(target: IO[bytes]) -> None:
+            remote = shlex.join(["sh", "-c", _IN_TASK, self.service, _STRICT_SHELL])
+            # The command may have a password, and must not read the rest of itself as its input.
+            script = f"{{\n{self.command}\n}} </dev/null\n".encode()
+            cluster = backup.operation.cluster
+            node_ssh.stream(cluster, self.node, remote, root=True, stdin=script, stdout=target)
+
+        backup.announce(self)
+        if reason := backup.add(Part("dump", f"{self.service}.dump", self.node), write):
+            backup.failed_dumps.append(f"the dump of {self.service}: {reason}")
+
+
+@dataclass(frozen=True)
+class SaveImages(Action[BackupRun]):
+    """Save images with all their layers. If the node cannot, try each one on every node.
+
+    Parameters:
+        required: those that a service runs, and that no registry offers.
+    """
+
+    node: str
+    images: Mapping[str, Mapping[str, Image]]
+    required: Collection[str]
+
+    def describe(self) -> str:
+        names = ", ".join(dict.fromkeys(name.partition("@")[0] for name in self.images))
+        return f"save the images {names} from {self.node}"
+
+    def run(self, backup: BackupRun) -> None:
+        backup.announce(self)
+        if not self._save(backup, self.node, list(self.images)):
+            return
+        for name, holders in self.images.items():
+            for node in dict.fromkeys([self.node, *holders]):
+                if not (reason := self._save(backup, node, [name])):
+                    break
+            else:
+                if name in self.required:
+                    backup.missing.append(f"image {name}: {reason}")
+                else:
+                    backup.operation.progress(clean(f"warning: not saved: image {name}: {reason}"))
+
+    def _save(self, backup: BackupRun, node: str, names: Sequence[str]) -> str:
+        own = {name: self.images[name][node] for name in names}
+        part = Part(
+            "images", f"images-{node}.tar", node, images={n: i.content for n, i in own.items()}
+        )
+        # An archive cannot give an image its registry's digest, so a rebuild finds it by content.
+        wanted = {i.id if "@" in name else name: i.content for name, i in own.items()}
+        return backup.add(part, partial(export, backup.operation.cluster, node, wanted))
+
+
+@dataclass(frozen=True)
+class SaveIndex(Action[BackupRun]):
+    """Store the file that makes the parts a backup.
+
+    Parameters:
+        folders: by node, unsaved folders that have to exist before their services start.
+    """
+
+    manifest: Mapping[str, Any] = field(repr=False)
+    folders: Mapping[str, Sequence[str]]
+    items: Sequence[Item]
+    notes: Sequence[str]
+
+    def describe(self) -> str:
+        return "save the swarm, Consul, and the cluster's state and secrets"
+
+    def details(self) -> Sequence[str]:
+        return self.notes
+
+    def run(self, backup: BackupRun) -> None:
+        operation, cluster = backup.operation, backup.operation.cluster
+        root = cluster.store.directory
+        for item in (item for item in self.items if item.result is Result.MISSING):
+            lines = backup.failed_dumps if item.kind == "dump" else backup.missing
+            lines.append(f"{item}: {item.reason}")
+        operation.progress("saving the swarm" + (" and Consul" if cluster.has_consul else ""))
+        with tempfile.TemporaryFile(dir=root) as file:
+            with zipfile.ZipFile(file, "w", strict_timestamps=False) as index:
+                with index.open(contents.SWARM, "w") as state:
+                    about = swarm_backup.copy_live(operation, state)
+                if cluster.has_consul:
+                    _save_consul(backup, index)
+                paths = [p for name in _FOLDERS.split() for p in sorted((root / name).rglob("*"))]
+                for path in filter(Path.is_file, [*(root / name for name in _FILES), *paths]):
+                    index.write(path, f"{contents.STATE}{path.relative_to(root)}")
+                manifest = {
+                    "format": contents.FORMAT,
+                    "directory": str(root),
+                    "swarm": asdict(about),
+                    "parts": list(map(asdict, backup.parts)),
+                    "items": [asdict(_outcome(item, backup.parts)) for item in self.items],
+                    "missing": backup.failures,
+                    "can_rebuild": not backup.missing,
+                    "folders": {n: _owners(operation, n, own) for n, own in self.folders.items()},
+                    **self.manifest,
+                }
+                index.writestr(contents.MANIFEST, json.dumps(manifest, indent=2))
+            file.seek(0)
+            tags = sorted({f"service={name}" for part in backup.parts for name in part.services})
+            tags += [] if backup.failures else [contents.COMPLETE]
+            backup.identity = backup.store(contents.INDEX, [contents.BACKUP, *tags], file)[:8]
+        last_backup.record(operation, str(backup.repository), is_complete=not backup.failures)
+
+
+def _outcome(item: Item, parts: Sequence[Part]) -> Item:
+    """Return a row of the plan as it has turned out."""
+    if item.result is not Result.SAVED or any(
+        part.name == f"{item.name}.dump"
+        if item.kind == "dump"
+        else item.name in part.images or (part.node == item.node and item.name in part.paths)
+        for part in parts
+    ):
+        return item
+    return replace(item, result=Result.MISSING, reason="its copy failed")
+
+
+def _owners(operation: SwarmOperation, node: str, paths: Sequence[str]) -> dict[str, Any]:
+    """Return the user and the group of each folder, or None if everybody can write to it."""
+    owners = {}
+    for path in paths:
+        command = ["stat", "-c", "%u %g %a", f"{path}/."]
+        with suppress(NoAnswer, ValueError):  # It is a file, or has vanished.
+            user, group, mode = operation.view.run(
+                operation.cluster.node(node), *command
+            ).stdout.split()
+            owners[path] = None if int(mode, 8) & 2 else [int(user), int(group)]
+    return owners
+
+
+def _save_consul(backup: BackupRun, index: zipfile.ZipFile) -> None:
+    cluster = backup.operation.cluster
+    file = cluster.store.directory / "backups" / "consul-for-restic.snap"
+    try:
+        consul_backup.save(cluster, file)
+        index.write(file, contents.CONSUL)
+    except MachineError as error:
+        backup.missing.append(f"Consul's data: {error.message}")
+    finally:
+        file.unlink(missing_ok=True)

@@ -1,0 +1,107 @@
+"""Wait until services run with the data that was put in place."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from provision.access.homes import Homes, has_home, replicas
+from provision.agent.docker.service_state import assess
+from provision.agent.engine_api import segment
+from provision.cluster.act.steps import Action
+from provision.cluster.operation import Operation
+from provision.cluster.swarm import pins
+from provision.cluster.swarm.homes import allowed
+from provision.cluster.swarm.placement import latest_error
+from provision.data.observe import observe
+from provision.data.snapshot import Snapshot
+from provision.errors import MachineError
+from provision.stacks.specs import mounts
+from provision.terminal import clean
+from provision.waiting import attempts
+
+
+@dataclass(frozen=True)
+class AwaitServices(Action[Operation]):
+    """Wait until services run, and fail if a task still has the previous files.
+
+    Parameters:
+        replaced: the IDs of the containers that have to end, each with its name.
+        pinned: the services to unpin afterwards.
+    """
+
+    services: Sequence[str]
+    replaced: Mapping[str, str]
+    pinned: Collection[str]
+    timeout: float
+
+    def describe(self) -> str:
+        return f"wait for {', '.join(self.services)}"
+
+    def run(self, operation: Operation) -> None:
+        engine = Homes.read(operation.view).engine
+        for _ in attempts(self.timeout):
+            states = (task["Status"] for task in engine.get("/tasks"))
+            ids = {
+                s["ContainerStatus"].get("ContainerID") for s in states if s["State"] == "running"
+            }
+            if not (stale := [name for i, name in self.replaced.items() if i in ids]):
+                break
+        else:
+            raise MachineError(
+                clean(f"the data is in place, but {', '.join(stale)} still has the previous files"),
+                hint="run `provision docker service ps SERVICE` to see why its restart is not "
+                "finished",
+            )
+        for service in self.services:
+            wait_until_running(operation, service, self.timeout)
+        if self.pinned:
+            pins.release(operation, 0, only=self.pinned)
+            if swapped := list(swapped_replicas(observe(operation), self.pinned)):
+                raise MachineError(clean("; ".join(swapped)), hint=SWAP_HINT)
+
+
+SWAP_HINT = "run `provision cluster restore --volume NAME --from OLD --node NEW` for such a volume"
+
+
+def swapped_replicas(snapshot: Snapshot, services: Collection[str]) -> Iterator[str]:
+    """Name the replicas that Swarm may have started away from the volume of their slot."""
+    for container in (c for c in snapshot.containers if c.is_running and c.service in services):
+        declared = mounts(snapshot.specs[container.service])
+        for mount in container.mounts:
+            others = [n for n in snapshot.copies if not snapshot.copy(n, mount.source).is_empty]
+            if ".Task.Slot" in declared.get(mount.target, {}).get("Source", ""):
+                yield from (
+                    f"service {container.service} runs with {mount.source} on {container.node}, "
+                    f"but {node} has files in it"
+                    for node in others
+                    if node != container.node
+                )
+
+
+def wait_until_running(operation: Operation, service: str, seconds: float) -> None:
+    """Wait for a service's tasks. Only warn if they do not run, because its data is in place."""
+    homes, reason = Homes.read(operation.view), ""
+    if not (spec := homes.specs.get(service)):
+        return
+    if has_home(spec) and replicas(spec):
+        home = homes.records[service]
+        if finding := homes.obstacle(home, {}):
+            operation.progress(f"warning: {finding}")
+            return
+        if home.node not in allowed(homes, spec):
+            reason, seconds = f"its constraints exclude {home.node}; change them, and deploy it", 0
+    for _ in attempts(seconds):
+        tasks = sorted(
+            homes.engine.get("/tasks", {"filters": {"service": [service]}}),
+            key=lambda task: task["CreatedAt"],
+        )
+        # The state of an earlier update, such as a paused one, says nothing about these tasks.
+        health = assess(homes.engine.get(f"/services/{segment(service)}"), tasks)
+        is_updating = any(task in health.running for task in health.outdated)
+        if not (health.missing or is_updating):
+            return
+    if health.missing:
+        operation.progress(
+            clean(f"warning: service {service} does not run yet: {reason or latest_error(tasks)}")
+        )

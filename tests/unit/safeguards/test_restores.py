@@ -1,0 +1,129 @@
+"""Whatever is saved can be restored, and every container then sees the new files."""
+
+import pytest
+
+from tests.unit.safeguards.lab import DB
+
+pytestmark = pytest.mark.usefixtures("repository")
+
+RESTORE = "cluster restore --yes"
+READER = {"image": "web:1", "volumes": ["data:/data:ro"]}
+GLOBAL, TWICE = {"deploy": {"mode": "global"}}, {"deploy": {"replicas": 2}}
+
+
+def rows(lab):
+    return {number: lab[number].rows("data") for number in (1, 2, 3)}
+
+
+def nodes(lab, service):
+    lab.sleep(10)
+    return sorted(task.machine.index for task in lab.running(service))
+
+
+@pytest.mark.parametrize("mode", [GLOBAL, TWICE])
+def test_each_node_gets_its_own_files_back_while_its_writers_are_stopped(lab, mode):
+    lab[3].entry["Availability"] = "drain"
+    lab.deploy(web=DB | mode)
+    lab[3].entry["Availability"] = "active"
+    places = nodes(lab, "shop_web")
+    lab.run("cluster backup")
+    saved, running = rows(lab), []
+    lab.write()
+    with lab.at("'switch'", lambda: running.extend(lab.running())):
+        lab.run(f"{RESTORE} --service shop_web")
+    assert (rows(lab), nodes(lab, "shop_web"), running) == (saved, places, [])
+    assert "nothing to change" in lab.deploy(web=DB | mode)
+    lab.run(f"{RESTORE} --volume data --from 1 --node 2")
+    assert rows(lab)[2] == saved[1] < rows(lab)[1]
+    lab[2].answers = False
+    lab.refuse(f"{RESTORE} --volume data", "--from lab-node-2 --node")
+
+
+@pytest.mark.parametrize("mode", [GLOBAL, TWICE])
+def test_the_next_command_starts_writers_and_readers_after_an_interruption(lab, mode):
+    lab.deploy(web=DB | mode, proxy=READER | GLOBAL)
+    lab.run("cluster backup")
+    places = nodes(lab, "shop_web")
+
+    def disconnect():
+        lab[1].answers = False
+
+    with lab.at("node-3.*'switch'", disconnect):
+        lab.run(f"{RESTORE} --volume data", 1)
+    assert not lab.running("shop_web")
+    lab[1].answers = True
+    lab.run("cluster home other_db --node 1")
+    assert nodes(lab, "shop_web") == places
+    assert not any(task.reads_replaced_files for task in lab.running())
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"{RESTORE} --service shop_db",
+        "cluster home shop_db --empty --yes",
+        "cluster home shop_db --move --node 3",
+    ],
+)
+def test_readers_see_the_new_files(shop, line):
+    shop.deploy(db=DB, proxy=READER | GLOBAL)
+    for number in (2, 3):
+        reader = shop[number].start("plain", "unrelated")
+        reader.mounts[0] |= {"Source": "data", "ReadOnly": True}
+        reader.mount()
+    shop.run("cluster backup")
+    output = shop.run(line)
+    assert "will restart: service shop_proxy" in output
+    assert ("goes on reading the outdated copy" in output) == ("--move" in line)
+    assert [task.name for task in shop.running() if task.reads_replaced_files] == []
+
+
+def test_a_reader_that_does_not_restart_fails_the_restore(shop):
+    shop.deploy(db=DB, proxy=READER | GLOBAL)
+    shop.run("cluster backup")
+    for task in shop.running("shop_proxy"):
+        task.stop_seconds = 10_000
+    assert "still has the previous files" in shop.run(f"{RESTORE} --volume data", 1)
+
+
+def test_a_reader_of_another_stack_follows_a_move(shop):
+    shop[3].entry["Availability"] = "pause"
+    shop.deploy("site", web=READER)
+    assert nodes(shop, "site_web") == [2]
+    shop.run("cluster home shop_db --move --node 1")
+    assert nodes(shop, "site_web") == [1]
+
+
+def test_a_restore_finds_a_renamed_service_and_a_folder_of_the_project(lab):
+    db, folder = DB | {"volumes": ["./data:/data"]}, "/srv/provision-stacks/shop/data"
+    lab.deploy(db=db)
+    lab.run("cluster backup")
+    saved = lab[1].rows(folder)
+    lab.deploy(postgres=db)
+    for option in ("--service shop_postgres", "--volume ./data"):
+        lab.write()
+        lab.run(f"{RESTORE} {option}")
+        assert [task.machine.rows(folder) for task in lab.running()] == [saved]
+
+
+def test_a_restore_on_another_node_brings_the_files_that_the_service_reads(shop):
+    shop[2].put("settings", "old")
+    shop.deploy(db=DB | {"volumes": ["data:/data", "settings:/settings:ro"]})
+    shop.run("cluster backup")
+    shop[2].put("settings", "new")
+    for node in (2, 3):
+        shop.run(f"{RESTORE} --service shop_db --node {node}")
+    assert (shop[2].rows("settings"), shop[3].rows("settings")) == ({"old", "new"}, {"old"})
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [[f"{RESTORE} --service old_db"], ["cluster home old_db --move"], ["down --yes", RESTORE]],
+)
+def test_a_volume_of_the_image_below_a_mount_is_not_lost(lab, lines):
+    lab.registry["db:1"] = ["postgres /data/inner"]
+    lab.create_service("old_db", "data")
+    (lab.running()[0].folder("/data/inner") / "precious").touch()
+    for line in ("cluster backup", *lines):
+        lab.run(line)
+    assert [(t.folder("/data/inner") / "precious").exists() for t in lab.running()] == [True]
