@@ -10,7 +10,7 @@ import os
 import re
 import subprocess
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from decimal import Decimal
 from typing import IO, Dict, Iterator, List, Mapping, NamedTuple, Optional, Sequence, Set
 
@@ -132,7 +132,7 @@ class _Tree(ExitStack):
             nanoseconds = int(Decimal(member.modified.decode()) * 10**9)
             self._times.write(json.dumps([member.path, nanoseconds]) + "\n")
         if self._tar is None:
-            command = [*data.TAR, "--warning=no-timestamp", "-b", "128", "-ixpf", "-"]
+            command = [*data.TAR, "--warning=none", "-b", "128", "-ixpf", "-"]
             self._tar = self.enter_context(
                 subprocess.Popen(
                     [*command, "--no-unquote", "-C", self._folder],
@@ -156,8 +156,13 @@ class _Tree(ExitStack):
         # tar would follow the links of the first pass, and cannot replace a folder that has files.
         if not (self._is_inside(member.path) and self._is_inside(member.link)):
             raise ValueError(f"{member.path} is behind a link")
-        if not (member.kind == "d" and data.is_folder(self._folder + member.path)):
-            data.remove(self._folder + member.path)
+        path = self._folder + member.path
+        if member.kind == "d" and data.is_folder(path):
+            with suppress(OSError):  # The file system has no extended attributes.
+                for name in set(os.listxattr(path)) - {"security.selinux"}:
+                    os.removexattr(path, name)
+        else:
+            data.remove(path)
         if member.kind in ("l", "hard link"):
             self._links.add(member.path)
 

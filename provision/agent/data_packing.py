@@ -43,6 +43,7 @@ _CLOCK_TICK = 1.0
 _KERNEL_TICK = 0.01
 """The seconds by which a new time stamp may be behind the clock."""
 
+_BLOCK = 1 << 15
 _RETRY_SECONDS = (1, 2, 4)
 _LINKS_PER_TAR = 20_000
 """tar remembers each file that has several names."""
@@ -74,12 +75,17 @@ class _Entry(NamedTuple):
         return int(seconds + fraction[:9].ljust(9, b"0"))
 
 
-def _lines(file: IO[bytes]) -> Iterator[bytes]:
+def _blocks(file: IO[bytes]) -> Iterator[bytes]:
+    """Yield a list in pieces that consist of whole lines."""
     file.seek(0)
     rest = b""
-    for block in iter(lambda: file.read(1 << 16), b""):
-        *lines, rest = (rest + block).split(b"\0")
-        yield from lines
+    for chunk in iter(lambda: file.read(_BLOCK), b""):
+        block, end, rest = (rest + chunk).rpartition(b"\0")
+        yield block + end
+
+
+def _lines(file: IO[bytes]) -> Iterator[bytes]:
+    return (line for block in _blocks(file) for line in block.split(b"\0")[:-1])
 
 
 def _entries(scan: IO[bytes]) -> Iterator[_Entry]:
@@ -130,12 +136,28 @@ class _Lists(ExitStack):
         return output
 
     def sort(self, file: IO[bytes]) -> IO[bytes]:
-        """Replace a list with a sorted one."""
-        with file:
-            return self._output(["sort", "-zu", "-S", "12M", "-T", self.folder], file)
+        return self._output(["sort", "-zu", "-S", "12M", "-T", self.folder], file)
 
     def subtract(self, first: IO[bytes], second: IO[bytes]) -> IO[bytes]:
-        return self._output(["comm", "-z23", "-", f"/dev/fd/{second.fileno()}"], first, second)
+        """Return the lines that only the first list has, sorted.
+
+        Two scans have nearly the same order, so most lines cancel out before they are sorted.
+        """
+        own, other, position = self.new(), self.new(), 0
+        second.flush()
+        for block in filter(None, _blocks(first)):
+            if os.pread(second.fileno(), len(block), position) == block:
+                position += len(block)
+                continue
+            own.write(block)
+            last = b"\0" + block[:-1].rpartition(b"\0")[2] + b"\0"
+            skipped, match, _ = os.pread(second.fileno(), 8 * _BLOCK, position).partition(last)
+            if match:
+                position += other.write(skipped + match)
+        second.seek(position)
+        shutil.copyfileobj(second, other)
+        with own, other, self.sort(own) as left, self.sort(other) as right:
+            return self._output(["comm", "-z23", "-", f"/dev/fd/{right.fileno()}"], left, right)
 
 
 def _scratch_folder(roots: Sequence[str]) -> str:
@@ -164,10 +186,10 @@ def _find_command(roots: Sequence[str], tops: Sequence[str]) -> List[str]:
 
 
 def _scan(lists: _Lists, find: Sequence[str]) -> Tuple[IO[bytes], bool]:
-    """Return the sorted entries of all files, and whether some have vanished during the scan."""
+    """Return the entries of all files, and whether some have vanished during the scan."""
     scan = lists.new()
     vanished = sum(1 for _ in lists.run(find, scan))
-    return lists.sort(scan), bool(vanished)
+    return scan, bool(vanished)
 
 
 def _label(kind: str, owners: Sequence[str], is_final: bool) -> bytes:
@@ -179,9 +201,9 @@ def _label(kind: str, owners: Sequence[str], is_final: bool) -> bytes:
 def _archive(
     lists: _Lists, scan: IO[bytes], tops: Sequence[str], target: IO[bytes], is_final: bool
 ) -> Set[bytes]:
-    """Write the files of a scan as sections, and return the paths that changed meanwhile."""
+    """Write the files of a sorted scan as sections, and return the paths that changed meanwhile."""
     sections: Dict[Tuple[bytes, Tuple[str, ...], int], IO[bytes]] = {}
-    linked = itertools.count()
+    linked, special = itertools.count(), []
     for (kind, inode), group in itertools.groupby(
         _entries(scan), lambda entry: (entry.kind, entry.is_linked and entry.inode)
     ):
@@ -190,6 +212,9 @@ def _archive(
         if inode:
             paths = list(paths)
             owners = tuple(sorted({data.innermost(os.fsdecode(path), tops) for path in paths}))
+            if kind not in b"fl":  # tar ignores the hard links of pipes and devices.
+                special += [(kind, owners, paths[0], path) for path in paths[1:]]
+                del paths[1:]
         key = (kind, owners, next(linked) // _LINKS_PER_TAR if inode else 0)
         if key not in sections:
             sections[key] = lists.new()
@@ -201,9 +226,14 @@ def _archive(
         target.write(_label(kind.decode(), owners, is_final))
         # Without this option, tar remembers even the files that have one name.
         command = [*data.TAR, *(() if owners else ["--hard-dereference"]), *_CREATE]
-        with lists.sort(sections[key]) as names:
+        with sections[key], lists.sort(sections[key]) as names:
             for match in filter(None, map(_CHANGED.match, lists.run(command, target, names))):
                 changed.add(os.fsencode("/" + data.unescape(match[1].replace(b"\\:", b":"))))
+    for kind, owners, first, path in special:
+        link = tarfile.TarInfo(os.fsdecode(path[1:]))
+        link.type, link.linkname = tarfile.LNKTYPE, os.fsdecode(first[1:])
+        if first not in changed:
+            target.write(_label(kind.decode(), owners, is_final) + link.tobuf(tarfile.PAX_FORMAT))
     return changed
 
 
@@ -313,7 +343,7 @@ def pack(sources: Sequence[str]) -> None:
         # A write to mapped memory changes a file's time stamp only if the page was clean.
         disks = [path for path in data.mounts() if data.innermost(path, roots)]
         subprocess.run(["sync", "-f", *roots, *filter(os.path.isdir, disks)], check=True)
-        unsure = _archive(lists, before, tops, output, is_final=False)
+        unsure = _archive(lists, lists.sort(before), tops, output, is_final=False)
         copied = lists.new(
             b" ".join(entry)
             for entry in _entries(before)

@@ -123,6 +123,11 @@ class Node:
         for subset, expected in subsets.items():
             self.wipe()
             assert self.restore(archive, *subset) == []
-            assert contents(*subset) == expected
+            actual = contents(*subset)
+            assert actual == expected, [
+                (name, actual.get(name), expected.get(name))
+                for name in actual | expected
+                if actual.get(name) != expected.get(name)
+            ]
         self.restore(archive, *sources)
         assert contents(*sources) == subsets[sources]

@@ -44,7 +44,7 @@ def top(node):
         "mv a c; ln -s ../nowhere a",
         "rm -r a; ln -s b a",
         "ln -sf ../x same; rm link; echo > link",
-        "ln b/one new",
+        "ln b/one new; mkfifo pipe; ln pipe b/pipe",
     ],
 )
 def test_changes_during_the_copy_are_in_the_archive(node, top, script, moment):
@@ -61,6 +61,11 @@ def test_changes_during_the_copy_are_in_the_archive(node, top, script, moment):
 def test_a_folder_that_is_away_during_the_first_pass_is_copied_again(node, top, away, back):
     (top / "b" / os.fsdecode(b"odd: \\:\n\xff'\"?")).write_text("text")
     node.require_restorable(node.pack(top, sync=[away], pause=[back]), top)
+
+
+def test_a_folder_loses_the_attributes_that_were_removed_during_the_copy(node, top):
+    os.setxattr(top, "user.note", b"text")
+    node.require_restorable(node.pack(top, pause=[lambda: os.removexattr(top, "user.note")]), top)
 
 
 def test_sources_overlap_again_on_a_new_node_and_are_stored_once(node, top):
