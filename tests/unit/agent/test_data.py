@@ -41,7 +41,7 @@ def top(node):
         "mv a c; mkdir a",
         "rm same link; mkdir same link; echo > same/new; echo > link/new",
         "rm -r a; echo > a",
-        "mv a c; ln -s ../nowhere a",
+        "mv a c; ln -s ../top/c a",
         "rm -r a; ln -s b a",
         "ln -sf ../x same; rm link; echo > link",
         "ln b/one new; mkfifo pipe; ln pipe b/pipe",
