@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 import shutil
@@ -27,6 +28,7 @@ from provision.compose.build import Build
 from provision.errors import TaskFailed
 from provision.stacks.builds import build_images
 from tests.integration.cluster.conftest import CommandLine
+from tests.private_registry import PrivateRegistry
 from tests.software import NO_REGISTRY
 from tests.waiting import eventually
 
@@ -60,6 +62,16 @@ class Lab(CommandLine):
     def result(self, number: int, image: str) -> str:
         options = "--rm --pull never --network none --entrypoint /bin/busybox"
         return self.on(number, f"sudo docker run {options} {image} cat /result").strip()
+
+    def deploy(self, stack: str, *options: str, expect: int = 0, **services: dict) -> str:
+        idle = {"image": BASE, "command": "sh -c 'sleep 1d'", "stop_grace_period": "1s"}
+        document = {"services": {name: idle | service for name, service in services.items()}}
+        (self.folder / "compose.yaml").write_text(json.dumps(document))
+        result = self.run("deploy", "stack", stack, *options, expect=expect)
+        return result.stdout + result.stderr
+
+    def inside(self, service: str, script: str) -> str:
+        return self.run("deploy", "exec", service, "sh", "-c", script).stdout.strip()
 
     def derive(self, number: int, base: str, name: str) -> ImageSource:
         """Add a layer to an image, with the new name in /result."""
@@ -191,3 +203,71 @@ def test_a_new_node_gets_a_build_with_its_names_but_no_pinned_image(lab: Lab, bu
         lab.on(1, f"sudo docker service create -d --no-resolve-image --replicas 0 {image}")
     assert copy_to_new_nodes(lab.opened, print) == [version]
     assert lab.result(2, build.image) == "linux it's sesame /app/public 751 0"
+
+
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_login_reaches_unchanged_services_and_rollbacks(lab, number, tmp_path, monkeypatch):
+    stack, login = f"login{number}", "--with-registry-auth"
+
+    def tasks():
+        return lab.on(1, f"sudo docker service ps -q -f desired-state=running {stack}_app")
+
+    def remove_image(reference):
+        script = f"sudo docker container prune -f >/dev/null; sudo docker image rm {reference}"
+        eventually(lambda: lab.on(number, script, check=False), "the image is removed")
+
+    with PrivateRegistry(lab, tmp_path, monkeypatch) as registry:
+        registry.start()
+        app = {
+            "image": registry.publish("app:1", "one"),
+            "deploy": {"placement": {"constraints": [f"node.hostname=={lab.node(number)}"]}},
+        }
+        assert login in lab.deploy(stack, app=app, expect=2).partition("hint:")[2]
+        lab.deploy(stack, login, app=app)
+        template = "{{.Spec.TaskTemplate.ContainerSpec.Image}}"
+        first, running = (
+            lab.on(1, f"sudo docker service inspect -f {template} {stack}_app"),
+            tasks(),
+        )
+        registry.publish("app:1", "two")
+        registry.set_password("second")
+        lab.deploy(stack, login, app=app)
+        assert tasks() == running
+        lab.on(1, f"sudo docker service scale {stack}_app=0")
+        remove_image(first)
+        lab.on(1, f"sudo docker service scale {stack}_app=1")
+        assert lab.inside(f"{stack}_app", "cat /version") == "one"
+
+        lab.deploy(stack, login, "--resolve-image=always", app=app)
+        assert lab.inside(f"{stack}_app", "cat /version") == "two"
+        remove_image(first)
+        registry.set_password("third")
+        lab.run("deploy", "rollback", stack, login)
+        assert lab.inside(f"{stack}_app", "cat /version") == "one"
+        lab.run("deploy", "rm", stack, "--yes")
+
+
+def test_a_rename_repeats_no_job_and_first_contents_hide_no_data(lab):
+    db = {"volumes": ["./site/data:/data"]}
+    job = db | {"command": "sh -c 'echo ran >>/data/log'", "deploy": {"mode": "replicated-job"}}
+    lab.deploy("jobs", db=db, migrate=job)
+    lab.deploy("jobs", postgres=db, migrate=job)
+    (lab.folder / "site").mkdir()
+    (lab.folder / "site/page").write_text("sample")
+    seeded = {"volumes": ["./site:/site", *db["volumes"]], "labels": {"provision.seed": "/site"}}
+    assert "data below" in lab.deploy("jobs", postgres=seeded, migrate=job, expect=4)
+    assert lab.inside("jobs_postgres", "cat /data/log") == "ran"
+    lab.run("deploy", "rm", "jobs", "--yes")
+
+
+def test_a_rollback_finds_the_files_in_a_volume_of_the_image(lab):
+    image = f"{NO_REGISTRY}volume:1"
+    lab.on(1, f"sudo docker commit -c 'VOLUME /data' $(sudo docker create {BASE} sh) {image}")
+    lab.run("image", "push", image)
+    options = "-q --no-resolve-image --stop-grace-period 1s -l com.docker.stack.namespace=old"
+    lab.on(1, f"sudo docker service create {options} --name old_db {image} sh -c 'sleep 1d'")
+    lab.inside("old_db", "touch /data/precious")
+    assert "Kept the files in /data" in lab.deploy("old", db={"image": image})
+    lab.run("deploy", "rollback", "old")
+    assert lab.inside("old_db", "ls /data") == "precious"
+    lab.run("deploy", "rm", "old", "--yes")
