@@ -19,7 +19,8 @@ set -e
 cd "$(mktemp -d -p /var/tmp)"
 apt-get update -qq
 package=$(apt-cache depends postgresql | sed -n 's/.*Depends: //p')
-apt-get install -qq -y --no-install-recommends libpq5 libxml2 tzdata >/dev/null
+libraries=$(apt-cache depends "$package" | grep -oP 'Depends: \\Klib(?!llvm)\\S+')
+apt-get install -qq -y --no-install-recommends $libraries tzdata >/dev/null
 apt-get download -qq "$package"
 dpkg -x *.deb root
 rm -r root/usr/lib/postgresql/*/lib/bitcode root/usr/share/locale

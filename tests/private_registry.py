@@ -40,11 +40,11 @@ class PrivateRegistry(ExitStack):
         options = ["--network=host", f"--user={os.getuid()}", f"--volume={self.folder}:/settings"]
         command = ["/usr/bin/docker-registry", "serve", "/settings/registry.yml"]
         self.callback(docker, "rm", "--force", docker("run", "-d", *options, image, *command))
-        self.connect(self.lab)
+        self.connect(self.lab.state / "ssh_config", self.lab.nodes)
 
-    def connect(self, lab):
-        for node in lab.nodes:
-            ssh = ["ssh", "-F", lab.state / "ssh_config", "-S", "none", node]
+    def connect(self, ssh_config, nodes):
+        for node in nodes:
+            ssh = ["ssh", "-F", ssh_config, "-S", "none", node]
             tunnel = subprocess.Popen([*ssh, "-NR", f"{self.address}:{self.address}"])
             self.callback(self.enter_context(tunnel).kill)
             curl = [*ssh, f"curl -s --noproxy '*' {self.address}"]

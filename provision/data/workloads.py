@@ -154,8 +154,7 @@ class Workloads:
             lines = "".join(f"\n  {clean(self._reason(swarm, name))}" for name in failing)
             raise MachineError(
                 f"the cluster is rebuilt, but these services do not run:{lines}",
-                hint=f"run `provision docker service logs {failing[0]}`, correct the cause, and "
-                "run `provision cluster restore` again to wait for them",
+                hint=f"run `provision docker service logs {failing[0]}`, and correct the cause",
             )
         for name in (n for n, health in swarm.health.items() if health.missing and n not in due):
             operation.progress(clean(f"warning: service {name} does not run, as at the backup"))

@@ -143,9 +143,9 @@ def print_progress(machine: str, line: str) -> None:
     print(f"{machine or 'cluster'}: {line}")
 
 
-def image_with_docker() -> str:
+def image_with_docker(release: str = "bookworm") -> str:
     """Return the node image in which Docker and Consul are installed but not running."""
-    return bake("bookworm", SOFTWARE, progress=print_progress).image
+    return bake(release, SOFTWARE, progress=print_progress).image
 
 
 START_DOCKER = """

@@ -93,9 +93,9 @@ def set_up_servers(servers: Sequence[Server]) -> None:
 
 
 @contextmanager
-def existing_servers(folder: Path, count: int) -> Iterator[list[Server]]:
+def existing_servers(folder: Path, count: int, image: str = "") -> Iterator[list[Server]]:
     """Create servers on one network, and remove them afterward."""
-    image = server_image()
+    image = image or server_image()
     lab = new_lab(folder)
     try:
         servers = [Server(node) for node in lab.grow(count, image=image)]
