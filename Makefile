@@ -63,7 +63,7 @@ test-data: node-image ## Run the slow tests that protect data; CI runs them afte
 
 test-long: node-image ## Run the slow tests; AREA=cluster/consul selects some, and AGAIN=unfinished or AGAIN=failed continues
 	PROVISION_TEST_FULL_SIZE=yes $(PYTEST_ON_NODES) -m "long or scaled" --progress=reports/test-long.json --again=$(AGAIN) \
-		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential)
+		$(if $(AREA),$(addprefix tests/integration/,$(AREA)),tests/integration tests/compat tests/differential tests/unit/agent/test_data_generated.py)
 
 test-differential: node-image ## Compare modules and Compose files with the reference on SCALE times as many, random inputs
 	DIFFERENTIAL_SCALE=$(SCALE) $(PYTEST_ON_NODES) -m differential --timeout 0 tests/integration/agent tests/differential

@@ -22,7 +22,8 @@ nav:
       - Share a cluster: sharing.md
       - Drills: drills.md
       - Stacks: stacks.md
-      - Data and backups: data.md
+      - Data: data.md
+      - Backups: backups.md
       - Playbooks: playbooks.md
       - Test a role or playbook: testing.md
       - Molecule scenarios: molecule.md

@@ -19,6 +19,7 @@ from typing import Any, Self
 from provision.access import repairs
 from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.data import UNREADABLE
 from provision.agent.engine_api import Engine
 from provision.agent.survey.stored import may_hold_data
 from provision.errors import ProvisionError
@@ -111,6 +112,7 @@ class Copy:
     """A volume or path on one node.
 
     Parameters:
+        path: its real path; or what it is, unless it is local.
         tokens: those of the homes that it belongs to.
         size, modified: the bytes and the latest time stamp of its files, if they were measured.
         is_partial: whether it has too many files to measure them all.
@@ -125,6 +127,14 @@ class Copy:
     modified: float = 0
     is_partial: bool = False
     digest: str = ""
+
+    @property
+    def is_unreadable(self) -> bool:
+        return self.path.startswith(UNREADABLE)
+
+    @property
+    def is_remote(self) -> bool:
+        return not (self.is_local or self.is_unreadable)
 
     def __str__(self) -> str:
         size = f"{self.size >> 20:,} MiB" if self.size >> 23 else f"{self.size:,} bytes"
@@ -141,13 +151,18 @@ def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
     return view.probe(node, "data", step, arguments, action="access the data of services")
 
 
-def find_copies(view: ClusterView, sources: Collection[str], *, measure: bool = False) -> Copies:
+def find_copies(
+    view: ClusterView, sources: Collection[str], *, measure: bool = False, partly: bool = False
+) -> Copies:
+    """Ask the nodes. Without ``partly``, one that cannot read a source counts as silent."""
     copies = {}
 
     def ask(node: Node) -> Sequence[Finding]:
         with suppress(ProvisionError, TypeError, AttributeError):  # no sudo, or a malformed answer
             answer = on_node(view, node, "examine", sorted(sources), measure)
-            copies[node.name] = {s: Copy(**row) for s, row in answer.items() if s in sources}
+            own = {s: Copy(**row) for s, row in answer.items() if s in sources}
+            if partly or not any(copy.is_unreadable for copy in own.values()):
+                copies[node.name] = own
         return ()
 
     view.for_each(view.nodes if sources else (), ask)

@@ -81,7 +81,7 @@ def observe(operation: Operation) -> Snapshot:
             sources |= set(_stack_folders(view, node, sources))
             # The last path makes a node without any data answer too.
             asked = [*filter(can_be_saved, sources), f"{STACK_FOLDERS}/.none"]
-            copies.update(homes.find_copies(replace(view, nodes=[node]), asked))
+            copies.update(homes.find_copies(replace(view, nodes=[node]), asked, partly=True))
         return ()
 
     view.for_each(view.nodes, ask)
@@ -174,7 +174,7 @@ def with_copies(
         return snapshot
     view = operation.view
     nodes = [node for node in view.nodes if node.name in snapshot.copies]
-    added = homes.find_copies(replace(view, nodes=nodes), sources, measure=measure)
+    added = homes.find_copies(replace(view, nodes=nodes), sources, measure=measure, partly=True)
     copies = {n: {**own, **added[n]} for n, own in snapshot.copies.items() if n in added}
     return replace(snapshot, copies=copies)
 

@@ -15,7 +15,7 @@ SECTIONS = {
         "[state of clusters](../clusters.md#state-and-secrets).",
         "PROVISION_PASSPHRASE": "Passphrase of an [exported cluster](../sharing.md), and of "
         "backups without a password of their own.",
-        "RESTIC_REPOSITORY": "Place of a cluster's [backups](../data.md#back-up).",
+        "RESTIC_REPOSITORY": "Place of a cluster's [backups](../backups.md).",
         "RESTIC_REPOSITORY_FILE": "File that names this place, unless `RESTIC_REPOSITORY` is set.",
         "RESTIC_PASSWORD": "Password of the backups. restic's other variables apply too, except "
         "for its host name, progress rate and source repository.",

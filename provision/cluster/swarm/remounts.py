@@ -41,7 +41,8 @@ def stop(
 
 def note_users(operation: Operation, node: str, sources: Sequence[str]) -> None:
     """Remember the containers that mount these sources now, so that ``resume`` replaces them."""
-    rows = on_node(operation.view, operation.cluster.node(node), "users", sources)
+    states = ["running", "paused"]
+    rows = on_node(operation.view, operation.cluster.node(node), "users", sources, states, False)
     _add(operation, "containers", {row["id"]: [node, row["service"], row["name"]] for row in rows})
 
 

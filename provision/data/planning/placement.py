@@ -59,7 +59,7 @@ class Group:
 
     @classmethod
     def of(cls, snapshot: Snapshot, first: Home) -> Group:
-        remote = {s for own in snapshot.copies.values() for s, c in own.items() if not c.is_local}
+        remote = {s for own in snapshot.copies.values() for s, c in own.items() if c.is_remote}
 
         def whole(home: Home) -> Home:
             spec = snapshot.specs.get(home.service)
@@ -96,7 +96,7 @@ class Group:
         data = {source for home in self.members for source in home.data}
         mounted = {m.source for spec in self.specs for m in declared_mounts(spec) if m.writes}
         inner = {source for source in mounted if any(is_within(source, outer) for outer in data)}
-        return sorted(data | {s for s in inner if self.snapshot.copy(self.node, s).is_local})
+        return sorted(data | {s for s in inner if not self.snapshot.copy(self.node, s).is_remote})
 
     def destination(
         self,

@@ -83,3 +83,15 @@ def test_images_are_saved_unless_a_public_registry_has_them(lab):
         ("public", "-", "skipped: a public registry has it"),
         ("withdrawn", "3", "saved"),
     ]
+
+
+def test_data_that_cannot_be_read_is_not_taken_for_a_network_file_system(lab):
+    lab[2].path("/srv/files").mkdir(parents=True)
+    db = service("/srv/files:/files", "data:/data")
+    lab.deploy(db=db)
+    lab[2].path("/srv/files").rename(lab[2].path("/srv/elsewhere"))
+    lab[2].path("/srv/files").symlink_to("files")
+    assert "unreadable" in lab.run("cluster backup", 1).partition("lacks:")[2]
+    lab.refuse("cluster home shop_db --move", "cannot be moved")
+    with lab.unchanged():
+        lab.run(lab.compose(db=db))
