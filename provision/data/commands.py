@@ -62,9 +62,14 @@ def restore(
         request = replace(request, origin=request.origin and cluster.node(request.origin).name)
     names = set[str]()
     for entry in contents.candidates(repository, cluster.store, named):
+        if request.service not in (None, *entry.services, *snapshot.places):
+            names |= {*entry.services}
+            continue
         backup = Backup.read(repository, entry)
         if select(snapshot, backup, request):
             break
+        if not (names or named):
+            operation.progress(clean(f"note: {entry} has no {request}; looking in earlier ones"))
         for part in backup.parts("data"):
             names |= {*(part.paths if request.volume else part.services)}
     else:

@@ -8,6 +8,7 @@ from provision.access.homes import setting
 from provision.data.contents import DUMP, Part, Result
 from provision.data.inventory.mounts import account
 from provision.data.snapshot import Snapshot
+from provision.stacks.specs import is_within
 
 Key = tuple[str, str]
 """A node and a source, or "" and the name of a dump."""
@@ -33,7 +34,17 @@ def unprotected(snapshot: Snapshot, sources: Collection[str], saved: Collection[
             copy = snapshot.copy(node, source)
             if node in snapshot.silent or not copy.is_empty or not copy.is_local:
                 keys.add((node, source))
-    return keys - outdated - {*saved}
+    return {
+        (node, source)
+        for node, source in keys - outdated
+        if not any(n == node and _includes(snapshot, node, outer, source) for n, outer in saved)
+    }
+
+
+def _includes(snapshot: Snapshot, node: str, outer: str, inner: str) -> bool:
+    """Compare real paths, because a link inside a folder may lead elsewhere."""
+    paths = [snapshot.copy(node, source).path for source in (inner, outer)]
+    return outer == inner or (all(paths) and is_within(*paths))
 
 
 def last_holders(backups: Mapping[str, Collection[Key]], keys: Iterable[Key]) -> dict[str, str]:

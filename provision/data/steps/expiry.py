@@ -13,6 +13,7 @@ from provision.data.contents import Backup, Entry, tagged
 from provision.data.inventory.retention import Key, keys_of, last_holders, unprotected
 from provision.data.snapshot import Snapshot
 from provision.data.steps.saving import BackupRun
+from provision.errors import DataError
 from provision.terminal import clean
 
 
@@ -42,10 +43,10 @@ class Expire(Action[BackupRun]):
         expired |= {*takewhile(lambda i: i in expired or not entries[i].is_complete, entries)}
         # After a clock was wrong, the new backup may not be the latest.
         expired = {i for i in expired & entries.keys() if entries[i].id != backup.identity}
-        for identity, source in self._needed(backup, entries, expired).items():
+        for identity, reason in self._needed(backup, entries, expired).items():
             if identity in expired:
                 expired.remove(identity)
-                progress(clean(f"note: kept {entries[identity]}: it is the last with {source}"))
+                progress(clean(f"note: kept {entries[identity]}, because {reason}"))
         runs = [tagged(row, "run") for row in rows if row["id"] in entries.keys() - expired]
         parts = [r["id"] for r in rows if r["id"] not in entries and tagged(r, "run") not in runs]
         for identities in filter(None, (sorted(expired), parts)):  # No index may outlast a part.
@@ -59,10 +60,15 @@ class Expire(Action[BackupRun]):
     ) -> dict[str, str]:
         @cache
         def keys(identity: str) -> set[Key]:
-            return keys_of(Backup.read(backup.repository, entries[identity]).parts())
+            try:
+                return keys_of(Backup.read(backup.repository, entries[identity]).parts())
+            except DataError:
+                reasons[identity] = "this version cannot read it"
+                return set()
 
-        saved = keys_of(backup.parts)
+        reasons, saved = dict[str, str](), keys_of(backup.parts)
         sources = {source for identity in expired for _, source in keys(identity) - saved}
         snapshot = observe.with_copies(backup.operation, self.snapshot, sources)
         needed = unprotected(snapshot, sources, saved)
-        return last_holders({identity: keys(identity) for identity in entries if needed}, needed)
+        holders = last_holders({identity: keys(identity) for identity in entries if needed}, needed)
+        return reasons | {i: f"it is the last with {source}" for i, source in holders.items()}

@@ -217,3 +217,10 @@ def test_a_restore_changes_only_the_volumes_that_it_names(lab):
     assert lab.starts.count("shop_other") == 1
     lab[3].lose("files")
     lab.refuse("cluster restore --volume data --yes", "needs files, new")
+
+
+def test_retention_keeps_a_backup_that_it_cannot_read(shop, monkeypatch):
+    with monkeypatch.context() as later:
+        later.setattr("provision.data.contents.FORMAT", 99)
+        unknown, _ = back_up(shop)
+    assert [unknown, back_up(shop, "--keep-last 1")[0]] == list(listed(shop))

@@ -93,5 +93,5 @@ def test_data_that_cannot_be_read_is_not_taken_for_a_network_file_system(lab):
     lab[2].path("/srv/files").symlink_to("files")
     assert "unreadable" in lab.run("cluster backup", 1).partition("lacks:")[2]
     lab.refuse("cluster home shop_db --move", "cannot be moved")
-    with lab.unchanged():
-        lab.run(lab.compose(db=db))
+    lab.run(lab.compose(db=db))
+    assert "/srv/files data" in lab.run("cluster home")

@@ -127,3 +127,22 @@ def test_a_volume_of_the_image_below_a_mount_is_not_lost(lab, lines):
     for line in ("cluster backup", *lines):
         lab.run(line)
     assert [(t.folder("/data/inner") / "precious").exists() for t in lab.running()] == [True]
+
+
+def test_nested_and_linked_folders_are_restored_together_and_each_alone(lab):
+    node, sources = lab[2], ["/srv/site", "/srv/site/media", "/srv/site/logs", "/srv/current"]
+    for folder in ("/srv/site/media", "/srv/disk"):
+        node.path(folder).mkdir(parents=True)
+    node.path("/srv/site/logs").symlink_to("../disk")
+    node.path("/srv/current").symlink_to("site/media")
+    lab.deploy(db=DB | {"volumes": [f"{source}:/m{n}" for n, source in enumerate(sources)]})
+    lab.run("cluster backup")
+    saved = {source: node.rows(source) for source in sources}
+    for source in sources:
+        node.put(source, "later")
+        lab.run(f"{RESTORE} --volume {source}")
+        assert {row for row in node.rows(source) if "before" not in row} == saved[source]
+    lab.run(f"{RESTORE} --service shop_db")
+    assert {source: node.rows(source) for source in sources} == saved
+    assert node.path("/srv/current").samefile(node.path("/srv/site/media"))
+    assert nodes(lab, "shop_db") == [2]
