@@ -18,7 +18,7 @@ BUILD_IMAGE = f"""
 set -e
 cd "$(mktemp -d -p /var/tmp)"
 apt-get update -qq
-package=$(apt-cache depends postgresql | sed -n 's/.*Depends: //p')
+package=$(apt-cache depends postgresql | grep -om1 'postgresql-[0-9][0-9]')
 libraries=$(apt-cache depends "$package" | grep -oP 'Depends: \\Klib(?!llvm)\\S+')
 apt-get install -qq -y --no-install-recommends $libraries tzdata >/dev/null
 apt-get download -qq "$package"

@@ -26,6 +26,9 @@ from typing import IO, Dict, Iterable, Iterator, List, NamedTuple, Optional, Seq
 from provision.agent import data
 from provision.agent.survey.stored import REMOTE_TYPES
 
+DISTURBED = "something else wrote to"
+"""The beginning of the error for files that keep changing."""
+
 _CREATE = (
     *("--format=posix", "--sparse", "--blocking-factor=128", "--no-recursion"),
     # Without volatile fields, equal files give equal bytes, which restic stores only once.
@@ -51,9 +54,7 @@ _LINKS_PER_TAR = 20_000
 
 class _Disturbed(OSError):
     def __init__(self, path: str) -> None:
-        super().__init__(
-            f"something else wrote to {path} while the containers that use it were paused"
-        )
+        super().__init__(f"{DISTURBED} {path} while the containers that use it were paused")
 
 
 class _Entry(NamedTuple):

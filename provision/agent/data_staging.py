@@ -30,7 +30,9 @@ from typing import (
 
 from provision.agent import data
 from provision.agent.data_extraction import extract
-from provision.agent.survey.stored import REMOTE_TYPES
+from provision.agent.survey.stored import REMOTE_TYPES, is_of_the_host
+
+_PROGRAMS = re.compile(r"/(etc|usr|root|var/spool)/|/home/[^/]+/\.")
 
 _COMPLETE = "/.complete"
 """The name that unpacked files get in their staging folder once they are whole."""
@@ -95,6 +97,8 @@ def _plan(origins: Mapping[str, str], labels: Mapping[str, Mapping[str, str]]) -
             continue
         # A link in another source leads here. Only the archive may have that link.
         is_linked = data.innermost(source, {*origins, *origins.values()} - {source, origin})
+        if is_linked:
+            _refuse_system(source, origin, data.locate(source).path)
         path = data.create(origin if is_linked else source, labels[source]).path
         for other in roots.values():
             if data.is_in(path, plans[other].path) or data.is_in(plans[other].path, path):
@@ -104,6 +108,13 @@ def _plan(origins: Mapping[str, str], labels: Mapping[str, Mapping[str, str]]) -
                 )
         plans[source], roots[origin] = _Plan(source, path, labels[source]), source
     return plans
+
+
+def _refuse_system(source: str, path: str, present: str) -> None:
+    """Do not let a link from another node, which may be a worker, lead to this one's system."""
+    path = os.path.realpath(path)
+    if path != present and (is_of_the_host(path) or _PROGRAMS.match(path)):
+        raise OSError(f"{source} is a link to {path}: create that link on this node to allow it")
 
 
 def _clear_staging(path: str) -> str:
@@ -300,6 +311,7 @@ def switch(sources: Sequence[str], stamp: str, empty: bool) -> List[str]:
     places = sorted({path for root in roots for path in (root, *_disks_in(root))}, reverse=True)
     for path in places:
         os.lstat(_beside(path) + _COMPLETE)
+    present = {source: data.locate(source).path for source in plans}
     data.unmark(sources)
     for source in sources:  # After a kill, a part of the staged files must not pass for all.
         data.remove(_plan_file(source))
@@ -311,6 +323,7 @@ def switch(sources: Sequence[str], stamp: str, empty: bool) -> List[str]:
         plan = plans[source]
         path = data.create(source, plan.labels, plan.path).path
         if not (os.path.exists(path) and os.path.samefile(path, plan.path)):
+            _refuse_system(source, path, present[source] or path)
             kept.append(_link(path, plan.path, stamp, roots))
     if places:
         subprocess.run(["sync", "-f", *places, *map(os.path.dirname, kept)], check=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -11,20 +11,23 @@ from pathlib import Path
 from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import returning
+from provision.cluster.swarm import pins, returning
 from provision.data import contents, observe
 from provision.data.contents import Backup, Item, Result
-from provision.data.inventory.mounts import account
+from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.planning import move
 from provision.data.planning.backup import inventory, plan_backup
 from provision.data.planning.placement import Plan
-from provision.data.planning.restore import Request, plan_restore, select
+from provision.data.planning.restore import Request, gaps, plan_restore, select
 from provision.data.restic import Repository, needs_creation
 from provision.data.snapshot import Snapshot
 from provision.data.steps.expiry import Expire
+from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
 from provision.errors import UsageError
 from provision.terminal import clean
+
+_UNPIN_TIMEOUT = 15.0
 
 
 def back_up(
@@ -39,7 +42,7 @@ def back_up(
         )
     is_new = needs_creation(repository, operation.cluster.store, init=init)
     snapshot = observe.with_images(operation, observe.observe(operation))
-    read_only = {i.name for i in account(snapshot) if i.result is Result.SAVED and i.is_read_only}
+    read_only = {i.name for i in account(snapshot) if i.reason == READ_ONLY}
     snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
     snapshot = observe.with_registries(operation, snapshot)
     items = inventory(snapshot)
@@ -60,29 +63,46 @@ def restore(
     request = replace(request, node=request.node and cluster.node(request.node).name)
     with suppress(UsageError):  # The node of the backup may be gone.
         request = replace(request, origin=request.origin and cluster.node(request.origin).name)
-    names = set[str]()
-    for entry in contents.candidates(repository, cluster.store, named):
+    backup = _latest(operation, snapshot, repository, named, request)
+    saved = {source for part in backup.parts("data") for source in part.paths}
+    snapshot = observe.with_copies(operation, snapshot, saved)
+    if backup.entry.cluster_id != cluster.store.read_identity():
+        operation.progress("warning: the backup is from another cluster, or from before a rebuild")
+    return _planned(operation, snapshot, partial(plan_restore, backup=backup, request=request))
+
+
+def _latest(
+    operation: Operation,
+    snapshot: Snapshot,
+    repository: Repository,
+    named: str | None,
+    request: Request,
+) -> Backup:
+    names, partial_ids = set[str](), []
+    for entry in contents.candidates(repository, operation.cluster.store, named):
         if request.service not in (None, *entry.services, *snapshot.places):
             names |= {*entry.services}
             continue
         backup = Backup.read(repository, entry)
+        lacking = ", ".join(gaps(snapshot, backup, request))
         if select(snapshot, backup, request):
-            break
-        if not (names or named):
-            operation.progress(clean(f"note: {entry} has no {request}; looking in earlier ones"))
+            if named or not lacking:
+                return backup
+            partial_ids.append(entry.id)
+        if not named and (lacking or not names):
+            operation.progress(clean(f"note: skipped {entry}, which lacks {lacking or request}"))
         for part in backup.parts("data"):
             names |= {*(part.paths if request.volume else part.services)}
-    else:
+    if partial_ids:
         raise UsageError(
-            f"{f'backup {named}' if named else repository} has no {request}",
-            hint=f"it has {', '.join(sorted(names)) or 'no data'}; `provision cluster backups "
-            "--backup ID` lists their nodes",
+            f"{repository} has only a part or another copy of the {request}",
+            hint=f"add `--backup {partial_ids[0]}` to restore that",
         )
-    saved = {source for part in backup.parts("data") for source in part.paths}
-    snapshot = observe.with_copies(operation, snapshot, saved)
-    if entry.cluster_id != cluster.store.read_identity():
-        operation.progress("warning: the backup is from another cluster, or from before a rebuild")
-    return _planned(operation, snapshot, partial(plan_restore, backup=backup, request=request))
+    raise UsageError(
+        f"{f'backup {named}' if named else repository} has no {request}",
+        hint=f"use one of: {', '.join(sorted(names)) or 'none'}; `provision cluster backups "
+        "--backup ID` lists their nodes",
+    )
 
 
 def evacuation(operation: Operation, node: Node, wait: float) -> list[Step]:
@@ -108,10 +128,11 @@ def _planned(
     effects = (effect for step in planner(snapshot).steps for effect in step.effects())
     sources = {e.name for e in effects if e.verb == "keep" and e.kind in ("volume", "folder")}
     plan = planner(observe.with_copies(operation, snapshot, sources, measure=True))
+    pinned = [name for step in plan.steps if isinstance(step, Tie) for name in step.replicas]
     steps = [
         replace(
             step.bound(operation),
-            run=partial(_run, step, operation),
+            run=partial(_run, step, operation, pinned),
             question=clean(plan.question),
             terminal_only=plan.terminal_only,
         )
@@ -121,7 +142,7 @@ def _planned(
     return first + steps[1:]
 
 
-def _run(step: Action[Operation], operation: Operation) -> None:
+def _run(step: Action[Operation], operation: Operation, pinned: Collection[str]) -> None:
     """Run a step. After a failure, start the services where their data is complete."""
     try:
         step.run(operation)
@@ -129,4 +150,6 @@ def _run(step: Action[Operation], operation: Operation) -> None:
         if (operation.cluster.store.directory / returning.MOVING).exists():
             with suppress(NoAnswer):  # The next command does it.
                 returning.label_homes(operation)
+                if pinned:
+                    pins.release(operation, _UNPIN_TIMEOUT, only=pinned)
         raise

@@ -21,6 +21,18 @@ _SYSTEM_PATH = re.compile(
     r"/(dev|proc|run|sys|lib|var/(log|run|lib/docker)|usr/(s?bin|lib|share))(/.*)?"
     r"|/(etc(/(localtime|timezone|hostname|hosts|resolv\.conf|machine-id))?|tmp)?/?"
 )
+_OF_THE_MACHINE = re.compile(
+    r"""/(root | home(/[^/]+)? | usr(/local(/s?bin)?)? | var(/(lib|cache|spool|tmp))?)
+    | /etc/ssl(/certs(/ca-certificates\.crt)?)?
+    | /(boot | s?bin | (usr/)?lib\w+ | (root|home/[^/]+)/\.ssh | usr/local/bin/consul
+        | var/lib/(apt|consul|containerd|dbus|dpkg|provision|systemd)
+        | etc/(passwd|group|g?shadow|sudoers|pam|security|ssh|systemd|udev|default|fstab|network
+            |nsswitch|ca-certificates
+            |apt|os-release|debian_version|docker|containerd|consul|provision)(\.d|\.conf)?
+    )(/.*)?""",
+    re.VERBOSE,
+)
+"""Paths that may hold data, but of which the new machine needs its own version."""
 
 
 class Disk:
@@ -69,6 +81,11 @@ def read(disk: Disk) -> Dict[str, Any]:
 def may_hold_data(path: str) -> bool:
     """Return whether a mounted path may hold a user's data, unlike a socket or /proc."""
     return not _SYSTEM_PATH.fullmatch(path)
+
+
+def is_of_the_host(path: str) -> bool:
+    """Return whether a mounted path belongs to its machine, and must not go to another one."""
+    return not may_hold_data(path) or bool(_OF_THE_MACHINE.fullmatch(path))
 
 
 def holds_data(disk: Disk, path: str) -> bool:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from provision.access import homes
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.stack_specs import STACK_LABEL
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.survey.stored import is_of_the_host, may_hold_data
 from provision.cluster.swarm.homes import allowed
 from provision.data.contents import Item, Result, kind_of
 from provision.data.snapshot import (
@@ -23,15 +23,11 @@ from provision.data.snapshot import (
 )
 from provision.stacks.specs import Row
 
+READ_ONLY = "read-only"
+"""The reason of an item that is saved only so that its service can start."""
+
 READ_ONLY_LIMIT = 1 << 30
 """Without the label, more bytes that no service writes count as a library with its own backup."""
-
-_OF_THE_HOST = re.compile(
-    r"/(home|opt|root|srv|mnt|usr|usr/local|var|var/lib|var/tmp)"
-    r"|/(boot|s?bin|lib64|var/lib/(containerd|consul|dbus|provision|systemd)|root/\.ssh"
-    r"|etc/(passwd|group|shadow|os-release|fstab|ssh|docker|consul\.d|systemd|apt))(/.*)?"
-    r"|/etc/(ssl|ssl/certs|ssl/certs/ca-certificates\.crt|ca-certificates)"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,10 +44,6 @@ class Use:
 def can_be_saved(source: str) -> bool:
     """Return whether a source can be replaced without harm to its node's system."""
     return may_hold_data(source) or source.startswith(("/var/log/", "/usr/share/"))
-
-
-def is_of_the_host(source: str) -> bool:
-    return not may_hold_data(source) or bool(_OF_THE_HOST.fullmatch(source))
 
 
 def account(snapshot: Snapshot) -> list[Item]:
@@ -131,17 +123,19 @@ def _decide_local(
     owners = [h for h in snapshot.places.values() if source in h.data and snapshot.is_intact(h)]
     if is_included or any(home.node == node for home in owners):
         return Result.SAVED, ""
+    advice, is_written = f"the label {INCLUDE} includes it", any(use.writes for use in services)
+    if is_of_the_host(source) and is_written and may_hold_data(source):
+        return Result.UNPROTECTED, f"it also has files of the host's own system; {advice}"
     if is_of_the_host(source):
         return Result.SKIPPED, "the host's own system"
-    if any(use.writes for use in services):
+    if is_written:
         return Result.SAVED, ""
     if copy.is_empty and not (services and source.startswith("/")):
         return Result.SKIPPED, "empty"
-    advice = f"the label {INCLUDE} includes it"
     if services and copy.size > READ_ONLY_LIMIT:
         return Result.UNPROTECTED, f"read-only and larger than 1 GiB; {advice}"
     if services:
-        return Result.SAVED, "read-only"
+        return Result.SAVED, READ_ONLY
     if not uses and (home := next((home for home in owners if home.token), None)):
         return Result.OUTDATED, f"the home is {home.node}"
     specs = (*snapshot.specs.values(), *snapshot.earlier)
@@ -166,8 +160,9 @@ def _missing(snapshot: Snapshot, permitted: Mapping[str, Sequence[str]]) -> Iter
             single = homes.Home(service, home.node, home.token, [source])
             if snapshot.copy(home.node, source).is_local and not snapshot.is_intact(single):
                 lost[home.node, source][service] = True
+    drained = {n for n, row in snapshot.layout.entries if row["Spec"]["Availability"] == "drain"}
     for service, spec in snapshot.specs.items():
-        for node in snapshot.silent if service not in snapshot.places else ():
+        for node in sorted({*snapshot.silent} - drained) if service not in snapshot.places else ():
             for source in homes.data_of(spec) if node in permitted[service] else ():
                 lost[node, source][service] = True
         included = included_targets(homes.setting(spec, INCLUDE))

@@ -6,31 +6,31 @@ from collections.abc import Collection, Iterable, Mapping
 
 from provision.access.homes import setting
 from provision.data.contents import DUMP, Part, Result
+from provision.data.inventory.images import references
 from provision.data.inventory.mounts import account
 from provision.data.snapshot import Snapshot
 from provision.stacks.specs import is_within
 
 Key = tuple[str, str]
-"""A node and a source, or "" and the name of a dump."""
+"""A node and a source, or "" and the name of a dump or an image."""
 
 
 def keys_of(parts: Iterable[Part]) -> set[Key]:
-    return {
-        key
-        for part in parts
-        for key in (
-            [("", part.name)] if part.kind == "dump" else [(part.node, s) for s in part.paths]
-        )
-    }
+    keys = set[Key]()
+    for part in parts:
+        keys |= {(part.node, source) for source in part.paths}
+        keys |= {("", name) for name in ([part.name] if part.kind == "dump" else part.images)}
+    return keys
 
 
-def unprotected(snapshot: Snapshot, sources: Collection[str], saved: Collection[Key]) -> set[Key]:
-    """Return the copies of these sources that exist, or may, and that the newest backup lacks."""
+def unprotected(snapshot: Snapshot, earlier: Collection[Key], saved: Collection[Key]) -> set[Key]:
+    """Return the copies of earlier data that exist, or may, and that the newest backup lacks."""
     outdated = {(i.node, i.name) for i in account(snapshot) if i.result is Result.OUTDATED}
     dumps = {f"{name}.dump" for name, spec in snapshot.specs.items() if setting(spec, DUMP)}
-    keys = {("", name) for name in dumps & {*sources}}
+    images = {name for name in references(snapshot) if snapshot.registries.get(name) != "public"}
+    keys = {("", name) for name in dumps | images} & {*earlier}
     for node in snapshot.nodes:
-        for source in sources:
+        for source in {source for origin, source in earlier if origin}:
             copy = snapshot.copy(node, source)
             if node in snapshot.silent or not copy.is_empty or not copy.is_local:
                 keys.add((node, source))

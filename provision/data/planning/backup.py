@@ -12,7 +12,7 @@ from provision.cluster.act.steps import Action
 from provision.cluster.swarm.returning import own_labels
 from provision.data.contents import DUMP, Item, Part, Result
 from provision.data.inventory.images import account_images
-from provision.data.inventory.mounts import account
+from provision.data.inventory.mounts import READ_ONLY, account
 from provision.data.snapshot import Snapshot
 from provision.data.steps.saving import BackupRun, SaveData, SaveDump, SaveImages, SaveIndex
 from provision.verify.checks.swarm import LABEL
@@ -116,7 +116,11 @@ def _save(snapshot: Snapshot, items: Sequence[Item]) -> SaveData:
     present = {
         s.name: s.anonymous for own in snapshot.unnamed.values() for s in own if s.node == node
     }
-    return SaveData(part, [present.get(source, source) for source in sources])
+    return SaveData(
+        part,
+        [present.get(source, source) for source in sources],
+        all(item.reason == READ_ONLY for item in items),
+    )
 
 
 def _manifest(snapshot: Snapshot, items: Sequence[Item], data: Sequence[Item]) -> Mapping[str, Any]:

@@ -59,7 +59,9 @@ class Group:
 
     @classmethod
     def of(cls, snapshot: Snapshot, first: Home) -> Group:
-        remote = {s for own in snapshot.copies.values() for s, c in own.items() if c.is_remote}
+        mounted = {n: {s for s in own if own[s].is_remote} for n, own in snapshot.copies.items()}
+        # The node may be the file server of all others.
+        remote = mounted.pop(first.node, set()) | set.intersection(*mounted.values() or [set()])
 
         def whole(home: Home) -> Home:
             spec = snapshot.specs.get(home.service)
@@ -137,6 +139,8 @@ class Group:
             return "does not answer or is not in the swarm"
         if node == self.node:
             return ""
+        for source in (s for s in self.sources if not snapshot.copy(node, s).is_local):
+            return f"does not have {source} on its own disk"
         for home in snapshot.places.values():
             if home.node == node and snapshot.overlap(node, home.data, self.sources):
                 return f"has data of service {home.service} under the same name"
@@ -255,6 +259,9 @@ def around(
         },
         {name: volumes for name, volumes in snapshot.unnamed.items() if name in (*own, *others)},
     )
+    # A pin leaves no room for a new task beside the old one.
+    orders = {name: (specs[name].get("UpdateConfig") or {}).get("Order") for name in tie.replicas}
+    writers |= {name for name, order in orders.items() if order == "start-first"}
     services = [name for name in (*sorted(own), *others) if not is_job(specs[name])]
     replaced = {c.id: c.name for c in users if c.service in services}
     awaiting = AwaitServices(services, replaced, list(tie.replicas), wait or DRAIN_TIMEOUT)

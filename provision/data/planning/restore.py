@@ -11,7 +11,7 @@ from provision.access.homes import Home
 from provision.agent.data import STACK_FOLDERS
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
-from provision.data.contents import Backup
+from provision.data.contents import Backup, Item, Result
 from provision.data.planning.placement import Group, Plan, around, switch
 from provision.data.snapshot import Snapshot
 from provision.data.steps.placing import SetHomes, Unpack
@@ -64,6 +64,19 @@ def select(snapshot: Snapshot, backup: Backup, request: Request) -> dict[str, li
     return selected
 
 
+def gaps(snapshot: Snapshot, backup: Backup, request: Request) -> list[str]:
+    """Return the requested data that was missing at a backup. Other copies may be outdated."""
+    home = snapshot.places.get(request.service or "")
+    shared = Group.of(snapshot, home).sources if home else ()
+    return [
+        f"{item.name} from {item.node}"
+        for item in (Item(**fields) for fields in backup.manifest["items"])
+        if item.result == Result.MISSING and item.kind in ("volume", "folder") and item.node
+        if request.matches(item.name) and request.origin in (None, item.node)
+        if request.service is None or item.users.get(request.service) or item.name in shared
+    ]
+
+
 def plan_restore(snapshot: Snapshot, backup: Backup, request: Request) -> Plan:
     """Return the plan for a backup in which ``select`` finds something."""
     selected = select(snapshot, backup, request)
@@ -89,8 +102,9 @@ def plan_restore(snapshot: Snapshot, backup: Backup, request: Request) -> Plan:
     sources = dict.fromkeys(
         s for step in plan.steps if isinstance(step, Unpack) for s in step.sources
     )
+    lacks = [f"warning: the backup lacks {text}" for text in gaps(snapshot, backup, request)]
     question = f"Return {', '.join(sources)} to the state of {backup.entry.time}?"
-    return Plan(plan.steps, [str(backup.entry), *plan.notes], question)
+    return Plan(plan.steps, [str(backup.entry), *lacks, *plan.notes], question)
 
 
 def _home(

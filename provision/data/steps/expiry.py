@@ -67,8 +67,9 @@ class Expire(Action[BackupRun]):
                 return set()
 
         reasons, saved = dict[str, str](), keys_of(backup.parts)
-        sources = {source for identity in expired for _, source in keys(identity) - saved}
+        earlier = {key for identity in expired for key in keys(identity) - saved}
+        sources = {source for node, source in earlier if node}
         snapshot = observe.with_copies(backup.operation, self.snapshot, sources)
-        needed = unprotected(snapshot, sources, saved)
+        needed = unprotected(snapshot, earlier, saved)
         holders = last_holders({identity: keys(identity) for identity in entries if needed}, needed)
         return reasons | {i: f"it is the last with {source}" for i, source in holders.items()}

@@ -81,7 +81,7 @@ class Transfer(Action[Operation]):
         cluster, sources = operation.cluster, list(self.sources)
         operation.progress(clean(self.describe().replace("copy", "copying", 1)))
         copies = on_node(operation.view, cluster.node(self.origin), "examine", sources, False)
-        paths = {source: copy["path"] for source, copy in copies.items()}
+        paths = {source: copy["path"] for source, copy in copies.items() if source in sources}
         archives.pipe(
             partial(archives.pack, cluster, self.origin, sources, progress=operation.progress),
             partial(archives.unpack_all, cluster, self.node, paths, self.sources),

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from provision.access.view import NoAnswer
+from provision.agent.data_packing import DISTURBED
 from provision.cluster.act.steps import Action
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul import backup as consul_backup
@@ -102,10 +103,15 @@ class CreateRepository(Action[BackupRun]):
 
 @dataclass(frozen=True)
 class SaveData(Action[BackupRun]):
-    """Save sources of one node as they are at one moment, under the names in ``part``."""
+    """Save sources of one node as they are at one moment, under the names in ``part``.
+
+    Parameters:
+        may_be_busy: only warn if the host keeps writing to them, as to logs that a service reads.
+    """
 
     part: Part
     sources: Sequence[str]
+    may_be_busy: bool
 
     def describe(self) -> str:
         users = ", ".join(self.part.services)
@@ -118,7 +124,11 @@ class SaveData(Action[BackupRun]):
             archives.pack, operation.cluster, node, self.sources, progress=operation.progress
         )
         if reason := backup.add(self.part, pack):
-            backup.missing.append(f"{self.describe().removeprefix('save ')}: {reason}")
+            line = f"{self.describe().removeprefix('save ')}: {reason}"
+            if self.may_be_busy and DISTURBED in reason:
+                operation.progress(clean(f"warning: not saved: {line}"))
+            else:
+                backup.missing.append(line)
 
 
 @dataclass(frozen=True)
@@ -223,7 +233,7 @@ class SaveIndex(Action[BackupRun]):
                     "directory": str(root),
                     "swarm": asdict(about),
                     "parts": list(map(asdict, backup.parts)),
-                    "items": [asdict(_outcome(item, backup.parts)) for item in self.items],
+                    "items": [asdict(_outcome(item, backup)) for item in self.items],
                     "missing": backup.failures,
                     "can_rebuild": not backup.missing,
                     "folders": {n: _owners(operation, n, own) for n, own in self.folders.items()},
@@ -237,16 +247,20 @@ class SaveIndex(Action[BackupRun]):
         last_backup.record(operation, str(backup.repository), is_complete=not backup.failures)
 
 
-def _outcome(item: Item, parts: Sequence[Part]) -> Item:
+def _outcome(item: Item, backup: BackupRun) -> Item:
     """Return a row of the plan as it has turned out."""
     if item.result is not Result.SAVED or any(
         part.name == f"{item.name}.dump"
         if item.kind == "dump"
         else item.name in part.images or (part.node == item.node and item.name in part.paths)
-        for part in parts
+        for part in backup.parts
     ):
         return item
-    return replace(item, result=Result.MISSING, reason="its copy failed")
+    return replace(
+        item,
+        result=Result.MISSING if backup.failures else Result.UNPROTECTED,
+        reason="its copy failed",
+    )
 
 
 def _owners(operation: SwarmOperation, node: str, paths: Sequence[str]) -> dict[str, Any]:

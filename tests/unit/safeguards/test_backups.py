@@ -224,3 +224,11 @@ def test_retention_keeps_a_backup_that_it_cannot_read(shop, monkeypatch):
         later.setattr("provision.data.contents.FORMAT", 99)
         unknown, _ = back_up(shop)
     assert [unknown, back_up(shop, "--keep-last 1")[0]] == list(listed(shop))
+
+
+def test_retention_keeps_the_last_backup_of_an_image_in_use(lab):
+    lab[3].images["db:1"] = "built here"
+    lab.create_service("web")
+    last, _ = back_up(lab)
+    lab[3].answers = False
+    assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))

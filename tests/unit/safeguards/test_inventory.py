@@ -67,6 +67,8 @@ def test_a_silent_node_fails_the_backup_if_a_service_may_have_data_there(lab):
     lab.deploy(web=DB | {"deploy": {"replicas": 2}})
     lab[3].power(on=False)
     assert "data of shop_web on lab-node-3" in lab.run("cluster backup", 1)
+    lab[3].entry["Availability"] = "drain"
+    assert "not saved: node lab-node-3" in lab.run("cluster backup")
 
 
 def test_images_are_saved_unless_a_public_registry_has_them(lab):
@@ -95,3 +97,12 @@ def test_data_that_cannot_be_read_is_not_taken_for_a_network_file_system(lab):
     lab.refuse("cluster home shop_db --move", "cannot be moved")
     lab.run(lab.compose(db=db))
     assert "/srv/files data" in lab.run("cluster home")
+
+
+def test_logs_that_the_host_keeps_writing_do_not_fail_the_backup(unformed):
+    lab = unformed
+    lab.form(nodes=1)
+    lab[1].put("/srv/logs", "log")
+    lab.deploy(shipper=service("/srv/logs:/logs:ro"))
+    with lab.at("ran tar", lambda: lab[1].put("/srv/logs", "log")):
+        assert "warning: not saved: /srv/logs" in lab.run("cluster backup")

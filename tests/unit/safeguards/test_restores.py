@@ -146,3 +146,40 @@ def test_nested_and_linked_folders_are_restored_together_and_each_alone(lab):
     assert {source: node.rows(source) for source in sources} == saved
     assert node.path("/srv/current").samefile(node.path("/srv/site/media"))
     assert nodes(lab, "shop_db") == [2]
+
+
+def test_an_outdated_copy_does_not_stand_in_for_a_lost_home(shop):
+    shop.run("cluster home shop_db --move --node 3")
+    shop.write()
+    shop.run("cluster backup")
+    shop[3].power(on=False)
+    shop.run("cluster backup", 1)
+    assert "skipped backup" in shop.run(f"{RESTORE} --service shop_db --node 1")
+    assert shop.place("shop_db") == 1
+
+
+def test_a_backup_that_lacks_a_node_is_used_only_on_request(lab):
+    lab.deploy(web=DB | GLOBAL)
+    lab[3].answers = False
+    backup = lab.run("cluster backup", 1).partition("error: backup ")[2][:8]
+    lab.refuse(f"{RESTORE} --service shop_web", f"--backup {backup}")
+    assert "lacks data from lab-node-3" in lab.run(f"{RESTORE} --volume data --backup {backup}")
+
+
+def test_a_file_server_on_one_node_takes_no_volume_out_of_a_move(shop):
+    shop[3].path("data").mkdir(parents=True)
+    shop[3].volume_options["data"] = {"type": "nfs", "device": ":/export"}
+    shop.refuse("cluster home shop_db --move --node 3", "on its own disk")
+    shop.run("cluster home shop_db --move")
+    assert shop.place("shop_db") == 1
+
+
+def test_readers_that_start_first_stop_and_a_failure_leaves_them_unpinned(lab):
+    for machine in lab.machines.values():
+        machine.put("data", "page")
+    lab.deploy(web=READER | {"deploy": {"replicas": 2, "update_config": {"order": "start-first"}}})
+    lab.run("cluster backup")
+    with lab.at("'switch'"):
+        lab.run(f"{RESTORE} --volume data", 1)
+    assert (nodes(lab, "shop_web"), len(lab.starts)) == ([2, 3], 4)
+    assert "provision.pinned" not in lab.swarm.find("services", "shop_web")["Spec"]["Labels"]
