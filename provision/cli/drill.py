@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +14,8 @@ from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.html_report import html_option
 from provision.cli.operation import gated
 from provision.cli.output import heading, table
+from provision.cli.repository import open_repository, password_option, repository_option
+from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.errors import UsageError, did_you_mean
 
 if TYPE_CHECKING:
@@ -22,7 +25,8 @@ if TYPE_CHECKING:
     from provision.cluster.drills.run import Observer
     from provision.report.record import CommandRecord
 
-ALL = "all"
+ALL, RESTORE = "all", "restore"
+_RESTORE_SUMMARY = "rebuild the latest backup on an isolated throwaway cluster"
 
 
 @click.command("drill")
@@ -40,35 +44,75 @@ ALL = "all"
     type=click.Path(dir_okay=False, path_type=Path),
     help="Write the report to this file, or to standard output if it is '-'.",
 )
+@click.option("--backup", "named", metavar="ID", help="Backup to restore. [default: the latest]")
+@repository_option
+@password_option
+@click.option(
+    "--timeout",
+    type=click.FloatRange(min=1),
+    metavar="SECONDS",
+    help="Time limit for the restored services to become healthy. [default: 300]",
+)
+@click.option(
+    "--ignore",
+    "ignored",
+    multiple=True,
+    metavar="SERVICE",
+    help="Do not wait for this restored service, which needs other servers. Can be repeated.",
+)
+@extra_vars_option
 @html_option
 @common_options
 @click.pass_context
 @gated
 def command(
-    ctx: click.Context, /, name: str | None, listing: bool, node: str | None, report: Path | None
+    ctx: click.Context,
+    /,
+    name: str | None,
+    listing: bool,
+    node: str | None,
+    report: Path | None,
+    **restore: Any,
 ) -> int:
     """Cause a fault and measure the recovery.
 
     A drill checks that no data is lost, and repairs what it breaks, even if it is interrupted.
-    Without DRILL, this command lists the drills. `all` runs all drills, and stops at the first
-    failure.
+    Without DRILL, this command lists the drills. `all` runs all drills but `restore`, and stops at
+    the first failure. They run only on clusters with `variables: {drills: allowed}` in
+    provision.yaml.
 
-    Drills run only on clusters with `variables: {drills: allowed}` in provision.yaml. The exit code
-    is 2 if a check fails.
+    `restore` leaves the cluster alone. It rebuilds a backup in isolated containers on this machine,
+    waits until the services are healthy, and removes the containers.
+
+    The exit code is 2 if a check fails.
     """
     from provision.cluster.drills.run import DRILLS, Observer, run_drills
 
     if name is None or listing:
-        table(("DRILL", ""), [(drill.name, drill.summary) for drill in DRILLS.values()])
+        rows = [(drill.name, drill.summary) for drill in DRILLS.values()]
+        table(("DRILL", ""), [*rows, (RESTORE, _RESTORE_SUMMARY)])
         return 0
-    drills = list(DRILLS.values()) if name == ALL else [_find(name, DRILLS)]
+    drills = (
+        list(DRILLS.values()) if name == ALL else [] if name == RESTORE else [_find(name, DRILLS)]
+    )
+    if name == RESTORE and node is not None:
+        raise UsageError("the drill restore rebuilds all nodes", hint="omit --node")
+    if name != RESTORE and any(restore.values()):
+        raise UsageError(
+            "--backup, --repository, --password-file, --timeout, --ignore and -e apply only to "
+            "the drill restore",
+            hint="omit them, or run `provision drill restore`",
+        )
     is_json_output = str(report) == "-"
     observer = Observer() if is_json_output else Observer(_show_title, _show_moment, _show_report)
     if record := settings(ctx).record:
         observer = _recording_observer(observer, record)
-    reports = run_drills(
-        settings(ctx).workspace, settings(ctx).cluster, drills, node=node, observer=observer
-    )
+    if name == RESTORE:
+        reports = [_restore(ctx, observer, is_quiet=is_json_output, **restore)]
+    else:
+        reports = run_drills(
+            settings(ctx).workspace, settings(ctx).cluster, drills, node=node, observer=observer
+        )
     passed = all(result.passed for result in reports)
     documents = [with_old_keys("drill", result.document()) for result in reports]
     document = {"drills": documents, "passed": passed} if name == ALL else documents[0]
@@ -83,9 +127,46 @@ def command(
     return 0 if passed else 2
 
 
+def _restore(
+    ctx: click.Context,
+    observer: Observer,
+    *,
+    is_quiet: bool,
+    named: str | None,
+    repository: str | None,
+    password_file: str | None,
+    timeout: float | None,
+    ignored: tuple[str, ...],
+    extra_vars: tuple[str, ...],
+) -> Report:
+    from provision.cli.console import open_output
+    from provision.cluster.drills.drill import Drill
+    from provision.data.drill import drill_restore
+    from provision.data.rebuilding import START_TIMEOUT
+
+    options, place = settings(ctx), open_repository(ctx, repository, password_file)
+    if not options.check:
+        observer.on_begin(Drill(RESTORE, _RESTORE_SUMMARY, lambda run: None))
+    with open_output(ctx) if options.verbosity and not is_quiet else nullcontext() as output:
+        report = drill_restore(
+            options.workspace,
+            options.cluster,
+            place,
+            named=named,
+            ignored=ignored,
+            timeout=timeout or START_TIMEOUT,
+            variables=cluster_extra_vars(extra_vars),
+            on_moment=observer.on_moment,
+            output=output,
+        )
+    observer.on_end(report)
+    return report
+
+
 def _find(name: str, drills: Any) -> Drill:
     if name not in drills:
-        hint = did_you_mean(name, drills) or f"use one of: {', '.join(drills)}, {ALL}"
+        names = [*drills, RESTORE]
+        hint = did_you_mean(name, names) or f"use one of: {', '.join(names)}, {ALL}"
         raise UsageError(f"there is no drill '{name}'", hint=hint)
     drill: Drill = drills[name]
     return drill
@@ -129,7 +210,9 @@ def _show_report(report: Report) -> None:
     for measurement in report.measurements:
         minimum = f"{measurement.minimum:.1f} s" if measurement.minimum is not None else ""
         rows.append((measurement.name, f"{measurement.seconds:.1f} s", minimum, measurement.reason))
-    table(("MEASURED", "TIME", "MINIMUM", "REASON FOR THE MINIMUM"), rows)
+    width = 2 if report.drill == RESTORE else 4
+    titles = ("MEASURED", "TIME", "MINIMUM", "REASON FOR THE MINIMUM")
+    table(titles[:width], [row[:width] for row in rows])
     click.echo()
     for check in report.checks:
         failed = bool(check.findings)

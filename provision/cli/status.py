@@ -87,6 +87,11 @@ def _show(status: Status, options: Settings) -> None:
         paragraph(clean(f"last backup: {status.last_backup}"))
     elif status.services and not status.origin:
         paragraph(options.with_cluster("last backup: none; `provision cluster backup` takes one"))
+    if status.last_restore_drill:
+        paragraph(clean(f"last restore drill: {status.last_restore_drill}"))
+    elif status.last_backup:
+        line = "last restore drill: none has passed; `provision drill restore` runs one"
+        paragraph(options.with_cluster(line))
     for warning in (*status.warnings, *map(str, status.unfinished)):
         paragraph(click.style(clean(f"warning: {options.with_cluster(warning)}"), fg="yellow"))
     if repair := status.repair:
@@ -162,6 +167,7 @@ def _document(status: Status) -> dict[str, Any]:
             {"what": work.subject, "command": work.command} for work in status.unfinished
         ],
         "last_backup": status.last_backup and asdict(status.last_backup),
+        "last_restore_drill": status.last_restore_drill and asdict(status.last_restore_drill),
         "nodes": [
             {field: getattr(node, field) for field in node.__slots__} for node in status.nodes
         ],

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import io
 import json
-import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -78,9 +77,11 @@ def rebuild(
 
     def plan(visit: Visit) -> list[Step]:
         begun, waiting = _read(visit, REBUILDING), _read(visit, _WAITING)
-        backup = Backup.open(repository, visit.store, named or begun.get("backup"))
+        if begun or not (waiting and _has_swarm(visit, waiting["swarm"])):
+            waiting = {}
+        backup = Backup.open(repository, visit.store, named or (begun or waiting).get("backup"))
         saved = SavedCluster(backup)
-        if not begun and waiting.get("backup") == backup.entry.id and _has_swarm(visit, backup):
+        if waiting.get("backup") == backup.entry.id:
             rebuilding = Rebuilding(visit, saved, waiting["names"], output, variables)
             note = f"{backup.entry}, is restored already; no data changes"
             return [replace(rebuilding.waiting(timeout), details=[note])]
@@ -142,13 +143,13 @@ def _read(visit: Visit, name: str) -> Any:
     return json.loads(file.read_bytes()) if file.exists() else {}
 
 
-def _has_swarm(visit: Visit, backup: Backup) -> bool:
-    """Return whether the cluster runs the swarm of a backup."""
+def _has_swarm(visit: Visit, identity: str) -> bool:
+    """Return whether the cluster runs the swarm with this ID."""
     view = visit.cluster.view(visit.sessions)
     for manager in view.managers:
         with suppress(NoAnswer):
             swarm = swarm_of(view, manager).get("Cluster") or {}
-            if swarm.get("ID") == backup.manifest["swarm"]["swarm"]:
+            if swarm.get("ID") == identity:
                 return True
     return False
 
@@ -216,18 +217,15 @@ class Rebuilding:
 
     def waiting(self, timeout: float) -> Step:
         """Return the last step, whose result is the names of the healthy services."""
-        start: Callable[[SwarmOperation, float], Any] = self.workloads.start
 
-        def wait() -> Any:
+        def wait() -> list[str]:
             try:
-                healthy = start(self.operation(SwarmOperation), timeout)
+                healthy = self.workloads.start(self.operation(SwarmOperation), timeout)
             except MachineError as error:
-                place = shlex.quote(str(self._backup.repository))
-                error.hint = (
-                    f"{error.hint or 'deploy a fix'}; the cluster is usable with its data, "
-                    f"and `provision cluster restore -r {place} --backup {self._backup.entry.id}` "
-                    "only waits again"
+                advice = (
+                    "the cluster is usable with its data, and the same command only waits again"
                 )
+                error.hint = "; ".join(filter(None, [error.hint, advice]))
                 raise
             (self._store.directory / _WAITING).unlink()
             return healthy
@@ -343,6 +341,7 @@ class Rebuilding:
         if self._backup.entry.cluster != store.name:  # A copy gets backups of its own.
             LastBackup.forget(store)
         if not self.obstacle:
-            waiting = {"backup": self._backup.entry.id, "names": self._names}
+            swarm = self._backup.manifest["swarm"]["swarm"]
+            waiting = {"backup": self._backup.entry.id, "swarm": swarm, "names": self._names}
             store.write_file(store.directory / _WAITING, json.dumps(waiting))
         (store.directory / REBUILDING).unlink()

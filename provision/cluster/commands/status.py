@@ -21,6 +21,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data.last_backup import LastBackup
+from provision.cluster.drills.last_restore import LastRestoreDrill
 from provision.cluster.gate.unfinished import REBUILD, RECOVERY, Work
 from provision.cluster.gate.unfinished import read as read_unfinished
 from provision.cluster.node_variables import declared_variables
@@ -152,6 +153,7 @@ class Status:
     services: Sequence[published.Service] | None = None
     unfinished: Sequence[Work] = ()
     last_backup: LastBackup | None = None
+    last_restore_drill: LastRestoreDrill | None = None
 
     @property
     def healthy(self) -> bool:
@@ -281,6 +283,7 @@ def _status(cluster: Cluster) -> Status:
         listed_services,
         unfinished,
         LastBackup.read(cluster.store),
+        LastRestoreDrill.read(cluster.store),
     )
 
 

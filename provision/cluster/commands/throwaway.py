@@ -1,9 +1,10 @@
-"""Clusters that exist for one test: their name, their declaration, and their removal."""
+"""Clusters that exist for one test or drill: their name, their declaration, and their removal."""
 
 from __future__ import annotations
 
 import os
 import secrets
+import shlex
 import signal
 import sys
 import threading
@@ -45,7 +46,9 @@ class Throwaway:
 
 
 @contextmanager
-def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Iterator[Throwaway]:
+def throwaway(
+    workspace: Path, removing: Callable[[str], object] = str, *, kind: str = "test"
+) -> Iterator[Throwaway]:
     """Choose a random name, and remove the cluster that the block creates with that name.
 
     In the block, SIGTERM and SIGHUP raise KeyboardInterrupt, unless the program handles or ignores
@@ -54,12 +57,13 @@ def throwaway(workspace: Path, removing: Callable[[str], object] = str) -> Itera
 
     Parameters:
         removing: called with the cluster's name before the removal.
+        kind: the beginning of the name.
 
     Raises:
         MachineError: the cluster could not be removed.
     """
-    _remove_abandoned(workspace)
-    while (store := ClusterStore(workspace, f"test-{secrets.token_hex(5)}")).directory.exists():
+    _remove_abandoned(workspace, kind)
+    while (store := ClusterStore(workspace, f"{kind}-{secrets.token_hex(5)}")).directory.exists():
         pass
     cluster = Throwaway(store)
     fatal = [number for number in _TERMINATION if signal.getsignal(number) == signal.SIG_DFL]
@@ -96,18 +100,18 @@ def _lease(store: ClusterStore) -> Iterator[None]:
         yield
 
 
-def _remove_abandoned(workspace: Path) -> None:
+def _remove_abandoned(workspace: Path, kind: str) -> None:
     def skip(holder: str) -> None:
         raise BlockingIOError
 
-    for lease in sorted((workspace / _LEASES).glob("test-" + "[0-9a-f]" * 10)):
+    for lease in sorted((workspace / _LEASES).glob(f"{kind}-" + "[0-9a-f]" * 10)):
         store = ClusterStore(workspace, lease.name)
         with suppress(OSError), lease.open() as seen, file_lock(lease, skip) as locked:
             # file_lock creates the file anew if its owner has just ended the lease.
             is_abandoned = os.path.sameopenfile(seen.fileno(), locked)
             try:
                 if is_abandoned and store.directory.exists():
-                    sys.stderr.write(f"note: removing cluster {store.name} of a killed test\n")
+                    sys.stderr.write(f"note: removing cluster {store.name} of a killed {kind}\n")
                     _remove(store)
                 end_lease(store)
             except MachineError as error:
@@ -130,7 +134,8 @@ def _remove(store: ClusterStore) -> None:
     except ProvisionError as error:
         raise MachineError(
             f"cannot remove the throwaway cluster {store.name}: {error.message}",
-            hint=f"run `provision --cluster {store.name} down` to try again",
+            hint=f"run `provision --cluster {store.name} down` with "
+            f"PROVISION_DIR={shlex.quote(str(store.root))} to try again",
         ) from error
 
 

@@ -172,12 +172,12 @@ class DockerDriver:
         keys = docker_boot.execute(
             self._engine, name, ["sh", "-c", "sed 's/^/key /' /etc/ssh/ssh_host_*_key.pub"]
         )
-        endpoint = self._endpoint(cluster, self._network(cluster), container)
+        endpoint = self._endpoint(cluster, docker_network.require(self._engine, cluster), container)
         return dataclasses.replace(endpoint, host_keys=docker_boot.parse_boot(keys).host_keys)
 
     def start(self, cluster: ClusterSpec, name: str) -> Endpoint:
         container = self._get(cluster, name)
-        network = self._network(cluster)
+        network = docker_network.require(self._engine, cluster)
         self._resume(container, network, _address(network, container))
         return self._wait_until_booted(cluster, network, container, lambda _machine, _line: None)
 
@@ -279,15 +279,6 @@ class DockerDriver:
                 f"{name} does not exist", host=name, hint="run `provision up` to create it"
             )
         return container
-
-    def _network(self, cluster: ClusterSpec) -> Network:
-        network = docker_network.find(self._engine, cluster)
-        if network is None:
-            raise MachineError(
-                f"the network of cluster {cluster.name} no longer exists",
-                hint="run `provision up` to create it",
-            )
-        return network
 
     def _resume(self, container: Container, network: Network, address: str) -> None:
         """Start an existing container and connect it to the cluster's current network."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from provision.errors import MachineError, UsageError
@@ -33,6 +34,17 @@ def find(engine: Engine, cluster: ClusterSpec) -> Network | None:
                 require_owner("network", name, network.attrs.get("Labels"), cluster)
                 return network
     return None
+
+
+def require(engine: Engine, cluster: ClusterSpec) -> Network:
+    """Return the cluster's network. Raises MachineError if it does not exist."""
+    network = find(engine, cluster)
+    if network is None:
+        raise MachineError(
+            f"the network of cluster {cluster.name} no longer exists",
+            hint="run `provision up` to create it",
+        )
+    return network
 
 
 def subnet_of(network: Network) -> ipaddress.IPv4Network:
@@ -86,15 +98,25 @@ def ensure(engine: Engine, cluster: ClusterSpec, progress: Progress) -> Network:
         return network
     if cluster.subnet:
         return _create(engine, cluster, subnets.parse(cluster.subnet), progress)
-    used_subnets = _used_networks(engine)
-    for subnet in subnets.candidates(cluster.name):
+    candidates = unused_subnets(engine, cluster.name)
+    while True:
+        subnet = next(candidates)
+        try:
+            return _create(engine, cluster, subnet, progress)
+        except MachineError as error:
+            # Another process has taken this subnet in the meantime. Try the next one.
+            if "overlap" not in error.message.lower():
+                raise
+
+
+def unused_subnets(
+    engine: Engine, name: str, avoided: Iterable[ipaddress.IPv4Network] = ()
+) -> Iterator[ipaddress.IPv4Network]:
+    """Yield the subnets that a new cluster can have. Raises MachineError after the last one."""
+    used_subnets = _used_networks(engine) | dict.fromkeys(avoided, "")
+    for subnet in subnets.candidates(name):
         if subnets.collision(subnet, used_subnets) is None:
-            try:
-                return _create(engine, cluster, subnet, progress)
-            except MachineError as error:
-                # Another process has taken this subnet in the meantime. Try the next one.
-                if "overlap" not in error.message.lower():
-                    raise
+            yield subnet
     raise MachineError(
         "no unused subnet was found for the cluster",
         hint="use --subnet, or run `docker network prune` to remove unused networks",
@@ -109,8 +131,20 @@ def remove(engine: Engine, cluster: ClusterSpec) -> None:
             network.remove()
 
 
+def make_internal(engine: Engine, cluster: ClusterSpec) -> None:
+    """Replace the network of stopped machines with one from which Docker forwards nothing."""
+    subnet = subnet_of(require(engine, cluster))
+    remove(engine, cluster)
+    _create(engine, cluster, subnet, lambda machine, line: None, internal=True)
+
+
 def _create(
-    engine: Engine, cluster: ClusterSpec, subnet: ipaddress.IPv4Network, progress: Progress
+    engine: Engine,
+    cluster: ClusterSpec,
+    subnet: ipaddress.IPv4Network,
+    progress: Progress,
+    *,
+    internal: bool = False,
 ) -> Network:
     from docker.types import IPAMConfig, IPAMPool
 
@@ -122,6 +156,7 @@ def _create(
             ipam=IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet), gateway=str(subnet[1]))]),
             labels=owner_labels(cluster),
             check_duplicate=True,
+            internal=internal,
         )
         network.reload()
     progress("", f"network {name}: {subnet}")

@@ -165,6 +165,7 @@ def test_dry_runs_change_nothing(lab):
         "node replace 2",
         "machine kill @1",
         "cluster backup",
+        "drill restore",
         "cluster home db --empty",
     ):
         output = lab(f"{line} --check")

@@ -1,0 +1,290 @@
+"""`provision drill restore`: prove a backup on an isolated throwaway cluster.
+
+The nodes download their software and public images first. They get the backup's data, Consul's
+state and the swarm only after their isolation has been verified.
+"""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from provision.cluster.act.steps import Step
+from provision.cluster.commands.throwaway import throwaway
+from provision.cluster.connections import node_ssh
+from provision.cluster.drills.drill import DrillCheck, Moment, Report
+from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
+from provision.cluster.gate import caller
+from provision.cluster.gate.passage import Visit, change
+from provision.cluster.model.request import apply
+from provision.cluster.operation import Operation, convert_no_answer
+from provision.data import drill_cluster
+from provision.data.contents import Backup
+from provision.data.rebuilding import START_TIMEOUT, Rebuilding
+from provision.data.restic import Repository
+from provision.data.saved_cluster import SavedCluster, successors
+from provision.errors import MachineError, ProvisionError, UsageError
+from provision.machines.docker.engine import Engine, unusable_engine_error
+from provision.machines.docker.isolation import Isolation
+from provision.machines.docker.network import unused_subnets
+from provision.machines.store import ClusterStore
+from provision.report.command_output import CommandOutput
+from provision.report.record import Measurement
+from provision.terminal import clean
+
+COMPLETE = "the backup lacks nothing"
+ISOLATED = "the copy reaches nothing outside it"
+RESTORED = "the cluster and its data are restored"
+HEALTHY = "the services are healthy"
+
+_RENAME = 'echo "$1" > /etc/hostname; hostname "$1"; echo "$2 $1" >> /etc/hosts'
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreReport(Report):
+    """The results of a restore drill.
+
+    Parameters:
+        backup, taken: the ID and the time (ISO 8601) of the backup.
+        data_age: its age in seconds when the drill began.
+        services: the names of the healthy services, if all are.
+        ignored: the services for which the drill did not wait.
+    """
+
+    backup: str
+    taken: str
+    data_age: int
+    services: Sequence[str]
+    ignored: Sequence[str]
+
+
+def drill_restore(
+    workspace: Path,
+    name: str,
+    repository: Repository,
+    *,
+    named: str | None = None,
+    ignored: Sequence[str] = (),
+    timeout: float = START_TIMEOUT,
+    variables: Mapping[str, Any] | None = None,
+    on_moment: Callable[[Moment], None] = lambda moment: None,
+    output: CommandOutput | None = None,
+) -> RestoreReport:
+    """Rebuild the named or the latest backup of a cluster in containers, and remove them again.
+
+    The cluster is neither locked nor contacted, and need not exist.
+
+    Parameters:
+        ignored: services that cannot become healthy in isolation.
+        timeout: seconds to wait for the services.
+        variables: extra variables of the copy's playbooks.
+
+    Raises:
+        UsageError: there is no such backup, or this machine cannot run it.
+        MachineError: the Engine cannot be used, or the copy cannot be removed.
+    """
+    backup = Backup.open(repository, ClusterStore(workspace, name), named)
+    root, saved = workspace / FOLDER, SavedCluster(_ignoring(backup, ignored))
+    drill = _Drill(saved, timeout, variables or {}, on_moment, output or CommandOutput())
+    if caller.current().check:  # This scope takes no lock, so it creates no directory.
+        removal = Step("remove the copy", str)
+        change(root, "drill-copy", lambda visit: [*drill.steps(visit), removal], scope="services")
+    # The copy belongs to no project, and its removal needs no consent.
+    with (
+        caller.calling(caller.Caller()),
+        throwaway(root, lambda copy: drill.note(f"remove {copy}"), kind="drill") as cluster,
+    ):
+        change(root, cluster.store.name, drill.plan, scope="state")
+    if ignored:
+        drill.note(f"ignored: {', '.join(ignored)}")
+    report = drill.report(sorted(set(ignored)))
+    if report.passed:
+        now = datetime.now(UTC).isoformat(timespec="seconds")
+        seconds = round(report.measurements[-1].seconds)
+        record = LastRestoreDrill(now, report.backup, seconds, report.ignored)
+        record.write(workspace, backup.entry.cluster_id)
+    return report
+
+
+def _ignoring(backup: Backup, services: Sequence[str]) -> Backup:
+    """Return a backup whose rebuild does not wait for these services."""
+    if not services:
+        return backup
+    healthy = backup.manifest.get("healthy", ())
+    if unknown := sorted(set(services) - set(healthy)):
+        raise UsageError(
+            f"{backup.entry}, lists no healthy service {unknown[0]}",
+            hint=f"use one of: {', '.join(healthy)}" if healthy else "omit --ignore",
+        )
+    awaited = [name for name in healthy if name not in services]
+    return replace(backup, manifest={**backup.manifest, "healthy": awaited})
+
+
+def _local_engine() -> Engine:
+    engine = Engine()
+    if not engine.url.startswith("unix://"):  # It could be a node of the original.
+        raise UsageError(
+            "a restore drill runs on this machine, but `docker` is set to a remote Engine",
+            hint="unset DOCKER_HOST, or run `docker context use default`",
+        )
+    if problem := engine.problem():
+        raise unusable_engine_error(problem)
+    return engine
+
+
+class _Drill:
+    def __init__(
+        self,
+        saved: SavedCluster,
+        timeout: float,
+        variables: Mapping[str, Any],
+        on_moment: Callable[[Moment], None],
+        output: CommandOutput,
+    ) -> None:
+        self._saved, self._backup, self._timeout = saved, saved.backup, timeout
+        self._variables, self._on_moment, self._output = variables, on_moment, output
+        self._engine = _local_engine()
+        self._start = time.monotonic()
+        age = datetime.now(UTC) - datetime.fromisoformat(saved.backup.entry.time)
+        self._age = max(0, round(age.total_seconds()))
+        self._moments: list[Moment] = []
+        self._measurements: list[Measurement] = []
+        self._findings = {COMPLETE: list(saved.backup.manifest["missing"])}
+        self._services: Sequence[str] = ()
+        self._isolation: Isolation | None = None
+
+    def steps(self, visit: Visit) -> list[Step]:
+        saved, name, manifest = self._saved, visit.store.name, self._backup.manifest
+        request = drill_cluster.request(saved, name, self._engine.info)
+        subnets = unused_subnets(self._engine, name, drill_cluster.old_networks(saved))
+        request = replace(request, subnet=str(next(subnets)))
+        names = successors(saved.declaration, apply(request, name))
+        copy = Rebuilding(visit, saved, names, self._output, self._variables)
+        files, omitted = drill_cluster.settings(saved)
+        details = copy.details()
+        details.insert(1, f"age of the data: {self._age // 3600} h {self._age // 60 % 60} min")
+        if omitted := omitted - self._variables.keys():
+            details.append(f"note: the copy does not use {', '.join(sorted(omitted))}")
+        if "pulled" not in manifest:
+            details.append(
+                "warning: this backup does not list its public images, so services with such an "
+                "image cannot start in isolation; `provision cluster backup` takes one that does"
+            )
+
+        def create() -> None:
+            copy.set_up(request, files, driver="docker")
+            self._give_host_names(copy.operation(Operation), names)
+
+        steps = [Step("set up containers", create, details=details)]
+        if images := manifest.get("pulled"):
+            steps.append(Step("pull images", partial(self._pull, copy, images), details=images))
+        return [
+            *steps,
+            Step("isolate the copy", partial(self._isolate, copy)),
+            *copy.restoring(has_consul=saved.declaration.has_consul),
+            Step("wait for the services", partial(self._wait, copy)),
+        ]
+
+    def plan(self, visit: Visit) -> list[Step]:
+        """Return the steps as one, which measures them and turns a failure into a finding."""
+        return [Step("drill restore", partial(self._run, self.steps(visit)))]
+
+    def note(self, text: str) -> None:
+        self._moments.append(Moment(self._elapsed, clean(text)))
+        self._on_moment(self._moments[-1])
+
+    def report(self, ignored: Sequence[str]) -> RestoreReport:
+        entry = self._backup.entry
+        checks = [
+            DrillCheck(text, list(map(clean, lines))) for text, lines in self._findings.items()
+        ]
+        return RestoreReport(
+            "restore",
+            entry.cluster,
+            self._elapsed,
+            self._moments,
+            self._measurements,
+            checks,
+            entry.id,
+            entry.time,
+            self._age,
+            self._services,
+            ignored,
+        )
+
+    @property
+    def _elapsed(self) -> float:
+        return time.monotonic() - self._start
+
+    def _run(self, steps: Sequence[Step]) -> None:
+        start = self._elapsed
+        self._findings[RESTORED] = []
+        for step in steps:
+            began = self._elapsed
+            for line in (step.description, *(f"  {line}" for line in step.details)):
+                self.note(line)
+            try:
+                with convert_no_answer():
+                    step.run()
+            except ProvisionError as error:  # Its hint is about a cluster that will be gone.
+                self._findings[RESTORED] = [f"cannot {step.description}: {error}"]
+                break
+            self._measurements.append(Measurement(step.description, self._elapsed - began))
+        else:
+            self._measurements.append(Measurement("the whole restore", self._elapsed - start))
+        if self._isolation:  # A privileged service can change its node's firewall.
+            self._findings[ISOLATED] = list(self._isolation.leaks())
+
+    def _give_host_names(self, operation: Operation, names: Mapping[str, str]) -> None:
+        """Give the nodes the old host names, to which placement constraints refer."""
+        cluster = operation.cluster
+        hosts = {
+            names[old.name]: old.host_name or old.name for old in self._saved.declaration.nodes
+        }
+        for node in cluster.nodes:
+            operation.run(node, f"set -- {shlex.join([hosts[node.name], node.address])}; {_RENAME}")
+        cluster.declaration = cluster.declaration.with_nodes(
+            replace(node, host_name=hosts[node.name]) for node in cluster.declaration.nodes
+        )
+        cluster.save()
+
+    def _pull(self, copy: Rebuilding, images: Sequence[str]) -> None:
+        cluster = copy.operation(Operation).cluster
+        for node in cluster.endpoints:  # Swarm may place a task on any of them.
+            for image in images:
+                command = shlex.join(["docker", "pull", "--quiet", "--", image])
+                try:
+                    node_ssh.stream(cluster, node, command, root=True)
+                except MachineError as error:  # Its service fails the drill, unless it is ignored.
+                    self.note(f"  warning: {node} cannot pull {image}: {error}")
+
+    def _isolate(self, copy: Rebuilding) -> None:
+        operation = copy.operation(Operation)
+        for target in operation.cluster.targets().values():
+            operation.sessions.reset(target)
+        isolation = Isolation(operation.cluster.spec, operation.cluster.endpoints)
+        isolation.apply()
+        if leaks := list(isolation.leaks()):
+            self._findings[ISOLATED] = leaks
+            raise MachineError("it may reach other machines, so nothing was restored")
+        self._isolation = isolation
+        if not isolation.has_internal_network:
+            self.note("  note: with this Engine, only the nodes' own firewalls isolate them")
+
+    def _wait(self, copy: Rebuilding) -> None:
+        if copy.obstacle:
+            self._findings[HEALTHY] = [f"no service came back, because {copy.obstacle}"]
+            return
+        try:
+            self._services = copy.waiting(self._timeout).run()
+            self._findings[HEALTHY] = []
+            self.note(f"  healthy: {', '.join(self._services) or 'none'}")
+        except MachineError as error:
+            self._findings[HEALTHY] = [line.strip() for line in str(error).splitlines()]
+            self.note("  note: use --ignore SERVICE for a service that needs other servers")
