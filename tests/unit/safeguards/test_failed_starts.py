@@ -8,6 +8,7 @@ from provision.cluster.gate import unfinished
 from provision.data.workloads import Workloads
 from provision.errors import MachineError
 from tests.unit.safeguards.lab import DB
+from tests.unit.safeguards.swarm import Swarm
 
 
 @pytest.fixture
@@ -45,3 +46,16 @@ def test_waiting_replaces_no_later_rebuild(shop, failure):
     for machine in shop.machines.values():
         machine.leave()
     assert "restore the swarm" in shop.run("cluster restore --check")
+
+
+def test_a_task_that_the_scheduler_has_forgotten_is_replaced(shop, repository, monkeypatch):
+    def free(swarm, service, original=Swarm._free):
+        return (
+            original(swarm, service) if service["Spec"]["TaskTemplate"].get("ForceUpdate") else []
+        )
+
+    shop.run("cluster backup")
+    shop.run("down --yes")
+    monkeypatch.setattr(Swarm, "_free", free)
+    shop.run("cluster restore --yes")
+    assert shop.place("shop_db") == 2
