@@ -21,7 +21,7 @@ from provision.access.view import NoAnswer, Node
 from provision.agent import data
 from provision.agent.data_extraction import extract
 from provision.agent.engine_api import segment
-from provision.agent.survey.stored import may_hold_data
+from provision.agent.survey.stored import is_of_the_host
 from provision.cluster.data import archives, saved_volumes
 from provision.cluster.data.saved_volumes import SavedVolumes, Source, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
@@ -42,18 +42,6 @@ _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 _TASK_LABEL = "com.docker.swarm.task.id"
 _RESERVE = 64 << 20
 """Bytes that have to remain free on a disk."""
-
-_OF_THE_MACHINE = re.compile(
-    r"""/(root | home(/[^/]+)? | usr(/local(/s?bin)?)? | var(/(lib|cache|spool|tmp))?)
-    | /etc/ssl(/certs(/ca-certificates\.crt)?)?
-    | /(boot | s?bin | (usr/)?lib\w+ | (root|home/[^/]+)/\.ssh | usr/local/bin/consul
-        | var/lib/(apt|consul|containerd|dbus|dpkg|provision|systemd)
-        | etc/(passwd|group|g?shadow|sudoers|pam|security|ssh|systemd|udev|default|fstab|network
-            |nsswitch|apt|os-release|debian_version|docker|containerd|consul|provision)(\.d|\.conf)?
-    )(/.*)?""",
-    re.VERBOSE,
-)
-"""Paths that may hold data, but of which the new machine needs its own version."""
 
 # Unlike ``examine``, du has no time limit and skips the holes of files. It fails if a file
 # vanishes, but prints the total.
@@ -125,8 +113,7 @@ def _sources(
     root, options = data_root(operation, node), {v["Name"]: v.get("Options") or {} for v in volumes}
 
     def is_data(path: str) -> bool:
-        is_dockers = data.is_in(path, root) or data.is_in(root, path)
-        return may_hold_data(path) and not (is_dockers or _OF_THE_MACHINE.fullmatch(path))
+        return not (is_of_the_host(path) or data.is_in(path, root) or data.is_in(root, path))
 
     paths = {posixpath.normpath(path) for path in folders if path.startswith("/")}
     names = [*options, *sorted(filter(is_data, paths))]
