@@ -14,7 +14,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from provision.agent import data, data_packing
+from provision.agent import data, data_packing, data_staging
 from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives
 from tests.unit.agent.data_node import STAMP, Node, contents
@@ -322,3 +322,18 @@ main("""
     node.switch(target)
     assert contents(target) == contents(top)
     assert ("2 MiB copied" in sent, "2 MiB copied" in received) == (not seconds, not seconds)
+
+
+def test_a_link_from_another_node_replaces_no_system_folder(node, monkeypatch):
+    node.sh("mkdir top system; echo planted > system/job; ln -s ../system top/inner")
+    sources, system = (node.root / "top", node.root / "top/inner"), node.root / "system"
+    monkeypatch.setattr(data_staging, "is_of_the_host", lambda path: path == str(system))
+    archive = node.pack(*sources)
+    node.restore(archive, *sources)
+    node.wipe()
+    node.sh("mkdir system; echo own > system/job")
+    for claimed in (system, node.root / "top"):
+        node.origins[str(sources[1])] = str(claimed)
+        with pytest.raises(OSError, match="create that link"):
+            node.restore(archive, *sources)
+        assert (system / "job").read_text() == "own\n"
