@@ -16,10 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from provision import whole_file
-from provision.access.homes import Homes
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer
-from provision.agent.docker.service_state import is_job
 from provision.cluster import ownership
 from provision.cluster.act.creation import raise_failures
 from provision.cluster.act.steps import Step
@@ -36,7 +34,6 @@ from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import surviving_disks
 from provision.cluster.swarm import backup as swarm_backup
-from provision.cluster.swarm.homes import replace_tasks
 from provision.cluster.up import up
 from provision.data import contents
 from provision.data.contents import Backup
@@ -333,28 +330,9 @@ class Rebuilding:
         manager = next((node for node in operation.view.managers if node.name == host), None)
         self.workloads.restore_swarm(operation, self._swarm, manager)
 
-    def _replace_unscheduled_tasks(self) -> None:
-        """Replace the tasks that have no node, although all nodes are back.
-
-        Swarm's scheduler forgets a task whose service is updated while no node can take it.
-        """
-        swarm = Homes.read(self.operation(SwarmOperation).view)
-        unscheduled = {
-            task["ServiceID"]
-            for task in swarm.engine.get("/tasks")
-            if (task["DesiredState"], task["Status"]["State"]) == ("running", "pending")
-            and not task.get("NodeID")
-        }
-        healthy = self._backup.manifest.get("healthy", swarm.specs)
-        for row in swarm.engine.get("/services"):
-            spec = row["Spec"]
-            if row["ID"] in unscheduled and spec["Name"] in healthy and not is_job(spec):
-                replace_tasks(swarm.engine, spec["Name"])
-
     def _finish(self) -> None:
         store, progress = self._store, partial(self._visit.progress, "")
         self._bootstrap("consul", "swarm")
-        self._replace_unscheduled_tasks()
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if store.secrets.with_name(f"{part}.yml").exists():
                 progress(f"warning: run `provision {command}` again for the new nodes")

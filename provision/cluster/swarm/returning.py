@@ -22,11 +22,15 @@ from provision.access.homes import (
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
 from provision.agent.docker.service_state import assess, by_replica
-from provision.agent.engine_api import segment
+from provision.agent.engine_api import Engine, segment
 from provision.cluster.operation import Operation
+from provision.cluster.survey.answers import meets
 from provision.cluster.swarm import remounts
 from provision.cluster.swarm.homes import record, replace_tasks, set_labels
 from provision.terminal import clean
+from provision.waiting import attempts
+
+_SCHEDULE_TIMEOUT = 5.0
 
 LABELS = "returning-labels.json"
 """The file in the cluster's directory with the labels of nodes that have yet to join again."""
@@ -104,6 +108,7 @@ def label_homes(operation: Operation) -> None:
     copies = find_copies(view, {source for home in homes.records.values() for source in home.data})
     known = {row["ID"] for _, row in homes.entries}
     identities = {name: _identity(operation, name) for name in copies}
+    ready = []
     for service, home in homes.records.items():
         holders = [name for name in copies if home.is_on(name, copies)]
         holder = home.node if home.node in holders else ""
@@ -119,7 +124,9 @@ def label_homes(operation: Operation) -> None:
         for name, spec in homes.specs.items():
             if holder and replicas(spec) and constraint(service) in constraints(spec):
                 _revive(homes, name)
+                ready += [name] if replicas(spec) == 1 else []
     remounts.resume(operation, homes)
+    reschedule(homes.engine, ready)
     (operation.cluster.store.directory / MOVING).unlink(missing_ok=True)
 
 
@@ -134,6 +141,35 @@ def _revive(homes: Homes, service: str) -> None:
         for last, *_ in histories
     ):
         replace_tasks(homes.engine, service)
+
+
+def reschedule(engine: Engine, services: Collection[str]) -> None:
+    """Replace the tasks that stay without a node, although one meets their constraints.
+
+    Swarm's scheduler forgets a task whose service is updated while no node can take it.
+    """
+    stuck = []
+    for _ in attempts(_SCHEDULE_TIMEOUT) if services else ():
+        nodes = [
+            row
+            for row in engine.get("/nodes")
+            if (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
+        ]
+        waiting = {
+            task["ServiceID"]
+            for task in engine.get("/tasks", {"filters": {"desired-state": ["running"]}})
+            if task["Status"]["State"] == "pending" and not task.get("NodeID")
+        }
+        stuck = [
+            row["Spec"]["Name"]
+            for row in (engine.get("/services") if waiting else ())
+            if row["ID"] in waiting and row["Spec"]["Name"] in services
+            if any(all(meets(node, text) for text in constraints(row["Spec"])) for node in nodes)
+        ]
+        if not stuck:
+            return
+    for name in stuck:
+        replace_tasks(engine, name)
 
 
 def warn_of_waiting(operation: Operation) -> bool:

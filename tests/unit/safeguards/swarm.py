@@ -20,11 +20,12 @@ def refusal(status, reason):
 class Swarm:
     """The image ``broken`` never starts, and the image ``job`` completes at once.
 
-    A task with the variable BROKEN fails, so that its update is paused or rolled back.
+    A task with the variable BROKEN fails, so that its update is paused or rolled back. Those whose
+    IDs are in ``forgotten`` get no node.
     """
 
     def __init__(self, machines, saved=None):
-        self.machines, self.spec = machines, {}
+        self.machines, self.spec, self.forgotten = machines, {}, set()
         self.id, self.rows = json.loads(saved or "0") or (
             secrets.token_hex(6),
             {k: {} for k in KINDS},
@@ -183,6 +184,7 @@ class Swarm:
         waits = (spec.get("UpdateConfig") or {}).get("Order") != "start-first" and any(
             old["Status"]["State"] == "running" and not _is_current(old, spec) for old in tasks
         )
+        waits |= task["ID"] in self.forgotten
         if not ("NodeID" in task or waits or "broken" in image) and (nodes := self._free(service)):
             task["NodeID"] = node or nodes[-slot % len(nodes)]
             task["Status"] = {

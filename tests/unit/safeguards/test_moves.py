@@ -191,3 +191,9 @@ def test_a_label_that_the_swarm_does_not_accept_at_once_is_sent_again(shop):
     with shop.at("POST /nodes", lambda: version.update(Index=100)):
         shop.run(MOVE)
     assert shop.place("shop_db") == 3
+
+
+def test_a_task_that_the_scheduler_forgets_is_replaced(shop):
+    with shop.at("'switch'", lambda: shop.swarm.forgotten.update(shop.swarm.rows["tasks"])):
+        shop.run(MOVE)
+    assert shop.place("shop_db") == 3
