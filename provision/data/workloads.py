@@ -84,12 +84,8 @@ class Workloads:
             archive,
             swarm_restore.prepare(operation, archive, manager),
             on_leader=partial(self._place, operation),
-            on_members=partial(self._unblock, operation),
+            on_members=partial(use_saved_images, operation, self._backup, DRAIN_TIMEOUT),
         )
-
-    def _unblock(self, operation: SwarmOperation, timeout: float = DRAIN_TIMEOUT) -> None:
-        returning.reschedule(Homes.read(operation.view).engine, self._due(observe_swarm(operation)))
-        use_saved_images(operation, self._backup, timeout)
 
     def _place(self, operation: SwarmOperation) -> bool:
         """Send each service to the successors of its nodes. Return False for format 1."""
@@ -139,7 +135,7 @@ class Workloads:
         """
         since, seen = dict[str, float](), dict[str, set[str]]()
         operation.progress("waiting for the services")
-        self._unblock(operation, 0)
+        returning.reschedule(Homes.read(operation.view).engine, self._due(observe_swarm(operation)))
         for elapsed in attempts(timeout + STABLE_SECONDS, 1):
             use_saved_images(operation, self._backup, 0)
             swarm = observe_swarm(operation)

@@ -29,6 +29,5 @@ MOVED = (
         f"provision.cluster.{name}": f"provision.data.{name.partition('.')[2]}"
         for name in _DATA.split()
     }
-    | {"provision.cluster.backups": "provision.data"}
 )
 """Maps each old name of a module to today's."""

@@ -24,7 +24,7 @@ _SYSTEM_PATH = re.compile(
 _OF_THE_MACHINE = re.compile(
     r"""/(root | home(/[^/]+)? | usr(/local(/s?bin)?)? | var(/(lib|cache|spool|tmp))?)
     | /etc/ssl(/certs(/ca-certificates\.crt)?)?
-    | /(boot | s?bin | (usr/)?lib\w+ | (root|home/[^/]+)/\.ssh | usr/local/bin/consul
+    | /(boot | s?bin | (usr/)?lib(x?32|64|exec) | (root|home/[^/]+)/\.ssh | usr/local/bin/consul
         | var/lib/(apt|consul|containerd|dbus|dpkg|provision|systemd)
         | etc/(passwd|group|g?shadow|sudoers|pam|security|ssh|systemd|udev|default|fstab|network
             |nsswitch|ca-certificates

@@ -192,7 +192,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
         record["tasks"] = [c.task for c in containers if c.task and c.is_running]
         operation.cluster.store.write_file(_record(operation), json.dumps(record))
-        force_new_cluster(operation, node, drain=False)
+        force_new_cluster(operation, node)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     pin_to_data(operation, node, survey, moment)
     dropped_ids = {copy.identity.node for copy in loss.dropped}
@@ -347,7 +347,7 @@ ELECTION_TIMEOUT = 180.0
 """Seconds to wait for the only manager to become the leader."""
 
 
-def force_new_cluster(operation: SwarmOperation, node: Node, *, drain: bool = True) -> None:
+def force_new_cluster(operation: SwarmOperation, node: Node, *, drain: bool = False) -> None:
     """Make a node the only manager of its swarm (``force-new-cluster``).
 
     The swarm keeps its state, but the other managers do not belong to it anymore.

@@ -16,6 +16,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from provision import hostport
+from provision.access.homes import Homes, replicas
 from provision.access.swarm import members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.agent.engine_api import segment
@@ -125,7 +126,7 @@ def restore(
         copy_to(operation, node, content)
         operation.progress(f"{node.name}: copied the swarm's state")
     if not has_leader(operation, node):
-        force_new_cluster(operation, node)
+        force_new_cluster(operation, node, drain=True)
     swarm = swarm_of(operation.view, node)
     ids = (str((swarm.get("Cluster") or {}).get("ID")), str(swarm.get("NodeID")))
     if ids != (about.swarm, about.node):
@@ -150,6 +151,8 @@ def restore(
     operation.progress(f"all {len(operation.view.nodes)} nodes are in swarm {about.swarm}")
     aftercare.mend_networks(operation)
     returning.welcome(operation)
+    homes = Homes.read(operation.view)
+    returning.reschedule(homes.engine, [n for n, spec in homes.specs.items() if replicas(spec)])
     on_members()
     pins.release(operation)
     _marker_file(operation).unlink(missing_ok=True)

@@ -1,0 +1,51 @@
+"""The functions of 0.5.0 for backups and moves, on today's planners and steps."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from provision.access.homes import Home, Homes
+from provision.cluster.act.steps import Step
+from provision.cluster.operation import Operation
+from provision.data import commands
+from provision.data.contents import Backup, Part
+from provision.data.planning.restore import Request
+from provision.data.restic import Repository
+from provision.data.snapshot import Snapshot
+from provision.data.steps.placing import Unpack
+from provision.data.steps.saving import BackupRun
+
+
+class Taking(BackupRun):
+    """One backup, whose ``missing`` includes the dumps."""
+
+    def steps(self, keep: Mapping[str, int]) -> list[Step]:
+        self.failed_dumps = self.missing
+        return commands.back_up(self, keep)[0]
+
+    @property
+    def failures(self) -> list[str]:
+        return self.missing
+
+
+def steps(
+    operation: Operation,
+    repository: Repository,
+    *,
+    named: str | None,
+    service: str | None,
+    volume: str | None,
+    node: str | None,
+) -> list[Step]:
+    return commands.restore(operation, repository, named, Request(service, volume, None, node))
+
+
+def unpack(
+    operation: Operation, backup: Backup, part: Part, node: str, sources: Collection[str]
+) -> None:
+    Unpack(backup, part, node, list(sources)).run(operation)
+
+
+def places(homes: Homes) -> dict[str, Home]:
+    services = [row for row in homes.engine.get("/services") if row["Spec"]["Name"] in homes.specs]
+    return Snapshot(homes, (), (), services, homes.engine.get("/tasks")).places
