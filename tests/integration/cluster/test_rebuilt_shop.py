@@ -70,7 +70,8 @@ def test_a_rebuilt_shop_deploys_rolls_back_and_backs_up(store, tmp_path_factory,
     def rebuild_and_use(*servers):
         output = shop(f"cluster restore --yes --backup {backup}", *settings, *servers, timeout=1200)
         print(output)
-        assert ("runs the saved one" in output) == (not servers)
+        # The containerd store finds a loaded image by its digest.
+        assert ("runs the saved one" in output) == (not servers and store == "classic")
         assert ("containerd.snapshotter" in shop("docker info")) == (store == "containerd")
         assert files(shop) == saved
         customer = database.Customer(addresses)
