@@ -26,6 +26,7 @@ from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
 from provision.errors import UsageError
 from provision.terminal import clean
+from provision.threads import ThreadPool
 
 _UNPIN_TIMEOUT = 15.0
 
@@ -40,8 +41,10 @@ def back_up(
             f"{repository} would be deleted together with the cluster",
             hint="use another --repository",
         )
-    is_new = needs_creation(repository, operation.cluster.store, init=init)
-    snapshot = observe.with_images(operation, observe.observe(operation))
+    with ThreadPool(1) as pool:  # restic needs a while to derive its key.
+        observed = pool.submit(lambda: observe.with_images(operation, observe.observe(operation)))
+        is_new = needs_creation(repository, operation.cluster.store, init=init)
+    snapshot = observed.result()
     read_only = {i.name for i in account(snapshot) if i.reason == READ_ONLY}
     snapshot = observe.with_copies(operation, snapshot, read_only, measure=True)
     snapshot = observe.with_registries(operation, snapshot)
