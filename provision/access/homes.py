@@ -199,6 +199,12 @@ class Home:
             return node == self.node and all(source in own for source in self.data)
         return all(source in own and self.token in own[source].tokens for source in self.data)
 
+    def loss(self, copies: Copies) -> str:
+        """Return why the data is not on its node, which answers."""
+        has_files = all(not copies[self.node].get(s, Copy()).is_empty for s in self.data)
+        other = ", but other files, as after an interrupted restore" if has_files else ""
+        return f"that node no longer has it{other}"
+
     def finding(self, reason: str, *ways: repairs.Repair) -> Finding:
         """Return the finding that the service waits, with the ways out."""
         choices = (
@@ -277,7 +283,7 @@ class Layout:
         row = next((row for _, row in self.labeled(home.service)), None)
         if home.node in copies and not home.is_on(home.node, copies):
             way = repairs.provision("cluster home", home.service, to="list other copies")
-            return home.finding("that node no longer has it", way)
+            return home.finding(home.loss(copies), way)
         if row is None and home.node not in (*copies, *dict(self.entries)):
             return home.finding("that node is not in the swarm")
         if row is None or row["Status"]["State"] == "down":

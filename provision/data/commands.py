@@ -24,7 +24,7 @@ from provision.data.snapshot import Snapshot
 from provision.data.steps.expiry import Expire
 from provision.data.steps.placing import Tie
 from provision.data.steps.saving import BackupRun, CreateRepository
-from provision.errors import UsageError
+from provision.errors import UsageError, did_you_mean
 from provision.terminal import clean
 from provision.threads import ThreadPool
 
@@ -82,7 +82,9 @@ def _latest(
     request: Request,
 ) -> Backup:
     names, partial_ids = set[str](), []
-    for entry in contents.candidates(repository, operation.cluster.store, named):
+    wanted = request.volume or request.service or ""
+    entries = contents.candidates(repository, operation.cluster.store, named)
+    for entry in entries:
         if request.service not in (None, *entry.services, *snapshot.places):
             names |= {*entry.services}
             continue
@@ -103,8 +105,9 @@ def _latest(
         )
     raise UsageError(
         f"{f'backup {named}' if named else repository} has no {request}",
-        hint=f"use one of: {', '.join(sorted(names)) or 'none'}; `provision cluster backups "
-        "--backup ID` lists their nodes",
+        hint=(None if wanted in names else did_you_mean(wanted, names))
+        or f"run `provision cluster backups -r {repository} --backup {entries[0].id}` to see what "
+        "is saved from each node, and what is not",
     )
 
 

@@ -172,7 +172,10 @@ def _missing(snapshot: Snapshot, permitted: Mapping[str, Sequence[str]]) -> Iter
             reason = f"the label {INCLUDE} names it, but it is the target of no mount"
             yield Item("folder", target, "", {service: True}, Result.MISSING, reason)
     for (node, source), users in lost.items():
-        reason = "no longer has it" if node in snapshot.copies else "does not answer"
-        yield Item(kind_of(source), source, node, users, Result.MISSING, f"that node {reason}")
+        single = homes.Home("", node, "", [source])
+        reason = (
+            single.loss(snapshot.copies) if node in snapshot.copies else "that node does not answer"
+        )
+        yield Item(kind_of(source), source, node, users, Result.MISSING, reason)
     for node in snapshot.silent:
         yield Item("node", node, "", {}, Result.UNPROTECTED, "it does not answer")

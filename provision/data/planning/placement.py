@@ -238,7 +238,8 @@ def around(
     users = [c for node in switched for c, _ in snapshot.users(node, switched[node])]
     readers = {c.service for c in users if c.service in specs and not is_job(specs[c.service])}
     others = sorted((readers | writers) - own)
-    details = "it is down during the copy" if verb == "move" else ""
+    details = f"it then runs on {new[0].node}" if new and new[0].node != members[0].node else ""
+    details = "it is down during the copy" if verb == "move" else details
     changes = [
         Effect("restart", "service", name, "", "Swarm runs this job again beside its data")
         if is_job(specs[name])

@@ -207,7 +207,7 @@ class SaveIndex(Action[BackupRun]):
     notes: Sequence[str]
 
     def describe(self) -> str:
-        return "save the swarm, Consul, and the cluster's state and secrets"
+        return "save the swarm, Consul if there is one, and the cluster's state and secrets"
 
     def details(self) -> Sequence[str]:
         return self.notes

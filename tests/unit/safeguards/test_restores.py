@@ -183,3 +183,14 @@ def test_readers_that_start_first_stop_and_a_failure_leaves_them_unpinned(lab):
         lab.run(f"{RESTORE} --volume data", 1)
     assert (nodes(lab, "shop_web"), len(lab.starts)) == ([2, 3], 4)
     assert "provision.pinned" not in lab.swarm.find("services", "shop_web")["Spec"]["Labels"]
+
+
+def test_a_restore_that_ends_after_the_switch_is_named_and_can_be_repeated(shop):
+    shop.run("cluster backup")
+    with shop.at("'mark'"):
+        shop.run(f"{RESTORE} --service shop_db", 1)
+    assert not shop.running()
+    assert "interrupted restore" in shop.run("cluster backup", 1)
+    assert "interrupted restore" in shop.run("cluster home")
+    shop.run(f"{RESTORE} --service shop_db")
+    assert nodes(shop, "shop_db") == [2]
