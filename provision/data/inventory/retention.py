@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from provision.access.homes import setting
-from provision.data.contents import DUMP, Part, Result
+from provision.data.contents import DUMP, Part
 from provision.data.inventory.images import references
-from provision.data.inventory.mounts import account
 from provision.data.snapshot import Snapshot
 from provision.stacks.specs import is_within
 
@@ -25,7 +24,6 @@ def keys_of(parts: Iterable[Part]) -> set[Key]:
 
 def unprotected(snapshot: Snapshot, earlier: Collection[Key], saved: Collection[Key]) -> set[Key]:
     """Return the copies of earlier data that exist, or may, and that the newest backup lacks."""
-    outdated = {(i.node, i.name) for i in account(snapshot) if i.result is Result.OUTDATED}
     dumps = {f"{name}.dump" for name, spec in snapshot.specs.items() if setting(spec, DUMP)}
     images = {name for name in references(snapshot) if snapshot.registries.get(name) != "public"}
     keys = {("", name) for name in dumps | images} & {*earlier}
@@ -36,7 +34,7 @@ def unprotected(snapshot: Snapshot, earlier: Collection[Key], saved: Collection[
                 keys.add((node, source))
     return {
         (node, source)
-        for node, source in keys - outdated
+        for node, source in keys
         if not any(n == node and _includes(snapshot, node, outer, source) for n, outer in saved)
     }
 
@@ -48,12 +46,12 @@ def _includes(snapshot: Snapshot, node: str, outer: str, inner: str) -> bool:
 
 
 def last_holders(backups: Mapping[str, Collection[Key]], keys: Iterable[Key]) -> dict[str, str]:
-    """Return the newest backup with each copy, and its source. ``backups`` has the oldest first."""
+    """Return the newest backup with each copy, and its name. ``backups`` has the oldest first."""
     holders = {}
     for node, source in sorted(keys):
         exact = [name for name, own in backups.items() if (node, source) in own]
         # The data may have moved to another node since.
         similar = [name for name, own in backups.items() if any(s == source for _, s in own)]
         for name in (exact or similar)[-1:]:
-            holders[name] = source
+            holders[name] = f"{source} on {node}" if node else source
     return holders

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from provision.access.homes import data_of, replicas
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
@@ -54,6 +55,13 @@ def plan_home(
 ) -> Plan:
     """Plan `cluster home`."""
     home = snapshot.places.get(service)
+    if home is None and (spec := snapshot.specs.get(service)) and replicas(spec) and data_of(spec):
+        error = unknown_service(service, ())
+        error.hint = (
+            f"to choose one of its nodes' copies, stop it with `provision docker service scale "
+            f"{service}=0`, run this command again, and deploy it"
+        )
+        raise error
     if home is None or not home.data:
         is_of_stack = re.fullmatch(r"[a-zA-Z0-9][\w-]*_[\w-]+", service, re.ASCII)
         if with_data or empty or not (named and is_of_stack) or service in snapshot.specs:

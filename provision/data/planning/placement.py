@@ -170,12 +170,12 @@ class Group:
         snapshot, origin, sources = self.snapshot, self.node, self.sources
         outdated = {origin: sources} if origin != node and origin in snapshot.copies else {}
         readers = {c.service or c.name: c for c, _ in snapshot.users(origin, sources) if outdated}
-        following, changes = (
-            [],
-            []
-            if verb == "move" or not outdated
-            else kept(snapshot, origin, sources, "no longer used"),
-        )
+        following, changes = [], []
+        if outdated and verb != "move":
+            changes = kept(snapshot, origin, sources, "no longer used")
+        elif origin in snapshot.silent:
+            fate = "that node does not answer; its files may be newer, and are no longer used"
+            changes = [data_effect("keep", source, origin, fate) for source in sources]
         for name in sorted(readers.keys() - _followers(snapshot, self.members)):
             if readers[name].service and self._can_follow(name, node):
                 following.append(name)

@@ -51,14 +51,15 @@ def select(snapshot: Snapshot, backup: Backup, request: Request) -> dict[str, li
     spec = snapshot.specs.get(service or "")
     written = homes.data_of(spec) if spec else {}
     parts = [part for part in backup.parts("data") if request.origin in (None, part.node)]
+    shared = {source for other in snapshot.specs.values() for source in homes.data_of(other)}
     is_known = any(service in part.services for part in parts)
     for part in parts:
         sources = list(part.services.get(service, ()) if service else part.paths)
         # The service may have had another name.
         if service and not is_known and not part.services.keys() & snapshot.specs.keys():
             sources = [source for source in part.paths if source in written]
-        if written and not request.volume:
-            sources = [source for source in sources if source not in part.read_only]
+        if not request.volume:  # A reader's copy of another service's data may be outdated.
+            sources = [s for s in sources if not (s in part.read_only and (written or s in shared))]
         for source in filter(request.matches, sources):
             selected.setdefault(part.node, []).append(source)
     return selected

@@ -153,19 +153,19 @@ def test_retention_keeps_the_last_backup_of_data_for_as_long_as_it_exists(shop, 
     assert [back_up(shop, "--keep-last 1")[0]] == list(listed(shop))
 
 
-def test_retention_counts_a_silent_node_as_full_and_an_outdated_copy_as_none(shop):
-    shop[1].put("spare", "row")
-    shop[1].volume_labels["spare"] = {"com.docker.stack.namespace": "old"}
-    back_up(shop)
-    shop.run("cluster home shop_db --move --node 3")
-    last, _ = back_up(shop, "--keep-last 1")
-    assert list(listed(shop)) == [last]
-    shop[2].put("spare", "row")
-    shop[2].volume_labels = shop[1].volume_labels
-    last, _ = back_up(shop)
-    shop[2].power(on=False)
-    newest, _ = back_up(shop, "--keep-last 1")
-    assert list(listed(shop)) == [last, newest]
+def test_retention_keeps_the_files_of_a_former_replica_even_on_a_silent_node(lab):
+    lab.deploy(db=DB | {"deploy": {"replicas": 2}})
+    last, _ = back_up(lab)
+    lab.refuse("cluster home shop_db --node 2", "scale shop_db=0")
+    lab.swarm.find("services", "shop_db")["Spec"]["Mode"] = {"Replicated": {"Replicas": 0}}
+    for _ in range(2):
+        lab.sleep(10)
+    lab.run("cluster home shop_db --node 2")
+    lab.deploy(db=DB | {"deploy": {"replicas": 1}})
+    assert [task.machine for task in lab.running()] == [lab[2]]
+    for answers in (True, False):
+        lab[3].answers = answers
+        assert [last, back_up(lab, "--keep-last 1")[0]] == list(listed(lab))
 
 
 def test_a_backup_without_consul_is_incomplete(unformed):

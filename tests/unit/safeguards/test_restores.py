@@ -154,7 +154,8 @@ def test_an_outdated_copy_does_not_stand_in_for_a_lost_home(shop):
     shop.run("cluster backup")
     shop[3].power(on=False)
     shop.run("cluster backup", 1)
-    assert "skipped backup" in shop.run(f"{RESTORE} --service shop_db --node 1")
+    output = shop.run(f"{RESTORE} --service shop_db --node 1")
+    assert "skipped backup" in output and "its files may be newer" in output
     assert shop.place("shop_db") == 1
 
 
@@ -194,3 +195,11 @@ def test_a_restore_that_ends_after_the_switch_is_named_and_can_be_repeated(shop)
     assert "interrupted restore" in shop.run("cluster home")
     shop.run(f"{RESTORE} --service shop_db")
     assert nodes(shop, "shop_db") == [2]
+
+
+def test_the_restore_of_a_reader_leaves_the_data_of_its_writer_alone(shop):
+    shop.deploy(db=DB, proxy=READER | GLOBAL)
+    shop.run("cluster home shop_db --move --node 3")
+    shop.run("cluster backup")
+    shop.run("cluster home shop_db --move --node 2")
+    shop.refuse(f"{RESTORE} --service shop_proxy", "has no data")
