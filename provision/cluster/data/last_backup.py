@@ -6,13 +6,13 @@ import json
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
-from multiprocessing.pool import ThreadPool
 
 from provision.access.view import Node
 from provision.cluster.operation import Operation
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
+from provision.threads import ThreadPool
 
 _LAST_BACKUP = "last-backup.json"
 _REPOSITORIES = "backup-repositories.json"
