@@ -7,7 +7,7 @@ import shlex
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, Protocol, Self
+from typing import Any, NamedTuple, Protocol, Self, TypeVar, TypeVarTuple
 
 from provision import deprecation
 from provision.access.consul_tokens import ConsulTokens
@@ -15,6 +15,9 @@ from provision.access.repairs import Repair
 from provision.agent.engine_api import Body, Engine, Query, query_string
 from provision.terminal import clean
 from provision.threads import ThreadPool
+
+Arguments = TypeVarTuple("Arguments")
+Result = TypeVar("Result")
 
 UNREACHABLE = 255
 """The exit status of a command on a node that cannot be reached. `ssh` uses the same one."""
@@ -274,6 +277,24 @@ class ClusterView:
             NoAnswer: the function failed.
         """
         return json.loads(_output(self.access.probe(node.name, function, arguments), node, action))
+
+    def call(
+        self,
+        node: Node,
+        function: Callable[[*Arguments], Result],
+        *arguments: *Arguments,
+        action: str,
+    ) -> Result:
+        """Call a function of ``provision.agent`` on a node. Arguments and result travel as JSON.
+
+        Raises:
+            NoAnswer: the function failed.
+        """
+        module = function.__module__.removeprefix("provision.agent.")
+        result: Result = self.probe(
+            node, "call", module, function.__name__, arguments, action=action
+        )
+        return result
 
     def check_connection(self, node: Node) -> list[Finding]:
         """Return a finding if commands cannot be run on a node."""

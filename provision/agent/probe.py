@@ -6,6 +6,7 @@ time.
 
 from __future__ import annotations
 
+import importlib
 import os
 import socket
 import ssl
@@ -166,6 +167,11 @@ def health(step: str, arguments: List[Any]) -> Any:
     return STEPS[step](*arguments)
 
 
+def call(module: str, function: str, arguments: List[Any]) -> Any:
+    """Call a function of the agent for ``ClusterView.call``."""
+    return getattr(importlib.import_module("provision.agent." + module), function)(*arguments)
+
+
 PROBES: Dict[str, Callable[..., Any]] = {
     function.__name__: function
     for function in (
@@ -178,6 +184,7 @@ PROBES: Dict[str, Callable[..., Any]] = {
         network,
         data,
         health,
+        call,
     )
 }
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,11 +19,11 @@ from provision.cli.operation import (
     consent,
     gated,
     open_cluster,
-    single_step,
 )
 from provision.cli.output import steps, table
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cli.vault_passwords import password_from
+from provision.cluster.act.steps import Reach, Step
 from provision.errors import DataError, Location, UsageError
 from provision.terminal import quantity
 
@@ -122,7 +123,7 @@ def import_(
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
-    from provision.cluster.gate.passage import change
+    from provision.cluster.gate.executor import Execution, execute
     from provision.cluster.ownership import announce_home
     from provision.cluster.sharing.importing import import_cluster
 
@@ -147,12 +148,14 @@ def import_(
         f"imported cluster {cluster.name} with {quantity(len(cluster.endpoints), 'node')}, {owner}"
     )
     if take_over:
-        plan = single_step("tell the nodes their new home", announce_home)
-        if unaware := ", ".join(
-            change(
-                cluster.store.root, cluster.name, lambda visit: plan(visit.cluster), scope="state"
-            )
-        ):
+
+        def plan(execution: Execution) -> list[Step]:
+            run = partial(announce_home, execution.cluster)
+            return [
+                Step("tell the nodes their new home", run, reach=Reach.OWNERSHIP, disturbs=False)
+            ]
+
+        if unaware := ", ".join(execute(cluster.store.root, cluster.name, plan)):
             click.echo(
                 f"warning: {unaware} did not answer; the next command that changes the cluster "
                 "records the new home there",

@@ -21,6 +21,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import table
 from provision.cluster.act.steps import Step
+from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -224,13 +225,14 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
             Step(
                 f"save Consul's state, and restore {file}",
                 run,
-                (),
+                [Effect("replace", "Consul's", "state")],
                 describe(operation, file),
                 question,
+                repairs=True,
             )
         ]
 
-    change_cluster(ctx, ConsulOperation, plan, destroys=True, consent=consent(yes=yes))
+    change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     click.echo(f"restored {file} to cluster {name}")
 
 

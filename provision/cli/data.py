@@ -76,19 +76,19 @@ def backup(
 
     def plan(operation: SwarmOperation) -> list[Step]:
         runs.append(BackupRun(operation, replace(place, progress=operation.progress)))
-        planned, items = back_up(runs[0], rules, init=init)
+        planned, items = back_up(runs[-1], rules, init=init)
         if settings(ctx).check:
             _show_items(list(map(asdict, items)))
         return planned
 
-    change_cluster(ctx, SwarmOperation, plan, complete=False, settles=True, destroys=bool(rules))
-    if missing := "".join(f"\n  {clean(line)}" for line in runs[0].failures):
+    change_cluster(ctx, SwarmOperation, plan, complete=False)
+    if missing := "".join(f"\n  {clean(line)}" for line in runs[-1].failures):
         raise MachineError(
-            f"backup {runs[0].identity} in {place} lacks:{missing}",
+            f"backup {runs[-1].identity} in {place} lacks:{missing}",
             hint="correct the cause, and back up again; the rest is saved, and no earlier backup "
             "was deleted",
         )
-    click.echo(f"saved backup {runs[0].identity} of cluster {settings(ctx).cluster} in {place}")
+    click.echo(f"saved backup {runs[-1].identity} of cluster {settings(ctx).cluster} in {place}")
 
 
 def _show_items(items: Sequence[Mapping[str, Any]]) -> None:
@@ -229,8 +229,6 @@ def restore(
             SwarmOperation,
             plan,
             complete=False,
-            settles=True,
-            destroys=True,
             consent=consent(yes=yes),
         )
         click.echo(f"restored {volume or f'the data of {service}'}")
@@ -307,8 +305,6 @@ def home(
         SwarmOperation,
         plan,
         complete=False,
-        settles=True,
-        destroys=True,
         consent=consent(yes=yes),
     )
 

@@ -18,10 +18,11 @@ from provision.cli.operation import (
     change_services,
     consent,
     gated,
-    single_step,
+    open_cluster,
 )
 from provision.cli.output import progress, steps
 from provision.cluster.act.steps import Step
+from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -168,13 +169,11 @@ def stack(
     def show(line: str) -> None:
         progress("", prefix + settings(ctx).with_cluster(line))
 
-    def run(cluster: Cluster) -> dict[str, Any]:
-        built = builds.build_images(
-            cluster, definition.builds, show, on_manager=build_on_manager, check=check
-        )
-        return commands.deploy(cluster, definition.stack, options, show, built, _warn)
-
-    result = change_services(ctx, single_step(f"deploy stack {name}", run), rehearses=check)
+    cluster = open_cluster(ctx)
+    built = builds.build_images(
+        cluster, definition.builds, show, on_manager=build_on_manager, check=check
+    )
+    result = commands.deploy(cluster, definition.stack, options, show, built, _warn)
     if diff:
         for line in diff_lines(result.get("diff")):
             click.echo(line)
@@ -292,9 +291,11 @@ def rm(ctx: click.Context, /, stacks: tuple[str, ...], check: bool, yes: bool) -
             Step(
                 f"remove stack {name}",
                 partial(run, name, cluster),
+                [Effect("delete", "stack", name)],
                 question=question,
+                dry_run=partial(run, name, cluster),
             )
             for name in stacks
         ]
 
-    change_services(ctx, plan, destroys=not check, rehearses=check, consent=consent(yes=yes))
+    change_services(ctx, plan, check=check, consent=consent(yes=yes))

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 import click
 
 from provision.cli.context import common_options, settings
-from provision.cli.operation import change_services, gated, open_cluster, single_step
+from provision.cli.operation import gated, open_cluster
 from provision.cli.output import progress, table
 from provision.terminal import clean, quantity
 
 if TYPE_CHECKING:
-    from provision.cluster.cluster import Cluster
+    pass
 
 
 _SHELL = ("sh", "-c", "command -v bash >/dev/null && exec bash; exec sh")
@@ -98,12 +98,9 @@ def rollback(
     from provision.stacks.commands import roll_back
     from provision.stacks.request import DeployOptions
 
-    def run(cluster: Cluster) -> int:
-        options = DeployOptions(check=check, timeout=timeout, with_registry_auth=with_registry_auth)
-        return roll_back(cluster, name, number, options, _printer(check), runs_jobs=run_jobs).number
-
-    plan = single_step(f"roll back stack {name}", run)
-    running = change_services(ctx, plan, rehearses=check)
+    options = DeployOptions(check=check, timeout=timeout, with_registry_auth=with_registry_auth)
+    cluster = open_cluster(ctx)
+    running = roll_back(cluster, name, number, options, _printer(check), runs_jobs=run_jobs).number
     if not check:
         click.echo(f"stack {name} on cluster {settings(ctx).cluster}: running release {running}")
 
@@ -126,11 +123,7 @@ def prune_builds(ctx: click.Context, /, name: str, keep: int | None, check: bool
     from provision.stacks.commands import prune
     from provision.stacks.releases import KEPT
 
-    def run(cluster: Cluster) -> int:
-        return prune(cluster, name, keep or KEPT, _printer(check), check=check)
-
-    plan = single_step(f"prune stack {name}", run)
-    count = change_services(ctx, plan, destroys=not check, rehearses=check)
+    count = prune(open_cluster(ctx), name, keep or KEPT, _printer(check), check=check)
     _printer(check)(f"removed {quantity(count, 'image')}")
 
 

@@ -134,9 +134,18 @@ def _set_availability(
         effects = of_drain(operation, target) if availability == "drain" else []
         run = partial(set_availability, operation, target, availability, wait=wait)
         description = f"set the availability of {target.name} to {availability}"
-        return [*moves, Step(description, run, [e for e in effects if e.name not in moved])]
+        return [
+            *moves,
+            Step(
+                description,
+                run,
+                [e for e in effects if e.name not in moved],
+                repairs=not move_data,
+                disturbs=availability != "active",
+            ),
+        ]
 
-    change_cluster(ctx, SwarmOperation, plan, settles=move_data)
+    change_cluster(ctx, SwarmOperation, plan)
 
 
 @command.command("label")
@@ -177,9 +186,9 @@ def label(
         )
         changes = ", ".join([*labels, *(f"remove {key}" for key in removed)])
         run = partial(change_labels, operation, target, new_labels, removed)
-        return [Step(f"label {target.name}: {changes}", run)]
+        return [Step(f"label {target.name}: {changes}", run, disturbs=False)]
 
-    change_cluster(ctx, SwarmOperation, plan, settles=True)
+    change_cluster(ctx, SwarmOperation, plan)
 
 
 @command.command("promote")
@@ -196,7 +205,7 @@ def promote(ctx: click.Context, /, node: str) -> None:
         target = operation.cluster.node(node)
         return [Step(f"promote {target.name} to a manager", partial(promote, operation, target))]
 
-    change_cluster(ctx, Operation, plan, settles=True)
+    change_cluster(ctx, Operation, plan)
 
 
 @command.command("demote")
@@ -216,7 +225,7 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
     def plan(operation: Operation) -> list[Step]:
         return [demotion(operation, operation.cluster.node(node), force=force)]
 
-    change_cluster(ctx, Operation, plan, settles=True)
+    change_cluster(ctx, Operation, plan)
 
 
 @command.command("remove")
@@ -263,13 +272,15 @@ def remove(
 
         return [
             *removal_steps(operation, target, force=force, wait=timeout, evacuate=evacuate),
-            Step("update the remaining nodes", partial(update_consul, operation)),
+            Step(
+                "update the remaining nodes",
+                partial(update_consul, operation),
+                repairs=not move_data,
+            ),
         ]
 
     answers = consent(yes=yes, delete_volumes=delete_volumes)
-    change_cluster(
-        ctx, Operation, plan, complete=False, destroys=True, settles=move_data, consent=answers
-    )
+    change_cluster(ctx, Operation, plan, complete=False, consent=answers)
 
 
 @command.command("replace")

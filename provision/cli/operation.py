@@ -36,9 +36,10 @@ def gated(function: Callable[..., Any]) -> Callable[..., Any]:
     def run(*arguments: Any, **options: Any) -> Any:
         from provision.cluster.gate.caller import Caller, DryRunFinished, calling
 
-        selection = settings(click.get_current_context())
+        ctx = click.get_current_context()
+        selection = settings(ctx)
         try:
-            with calling(Caller(selection, consent(yes=False), selection.check)):
+            with calling(Caller(selection, consent(yes=False), selection.check, ctx.command_path)):
                 return function(*arguments, **options)
         except DryRunFinished:
             click.echo("dry run: nothing was changed")
@@ -68,29 +69,25 @@ def change_cluster(
     Parameters:
         kind: the class of the operation, such as ``SwarmOperation``.
         complete: refuse a cluster if some of its machines do not exist.
-        rules: arguments of ``passage.change``.
+        rules: arguments of ``executor.execute``.
     """
     from provision.cli.console import open_output
     from provision.cluster.credentials import consul_tls
-    from provision.cluster.gate.passage import Visit, change
+    from provision.cluster.gate.executor import Execution, execute
     from provision.cluster.node_variables import require_readable
 
-    def prepare(cluster: Cluster) -> None:
-        if complete:
-            cluster.require_machines()
-        require_readable(cluster)
-
-    def steps(visit: Visit) -> Sequence[Step]:
-        if not visit.check:
-            consul_tls.ensure(visit.cluster)
-        return plan(visit.operation(kind))
+    def steps(execution: Execution) -> Sequence[Step]:
+        require_readable(execution.cluster)
+        operation = execution.operation(kind, complete=complete)
+        if not execution.check:
+            consul_tls.ensure(execution.cluster)
+        return plan(operation)
 
     with open_output(ctx) as output:
-        return change(
+        return execute(
             settings(ctx).workspace,
             settings(ctx).cluster,
             steps,
-            prepare=prepare,
             progress=output.progress,
             subscribers=[output],
             **rules,
@@ -105,13 +102,17 @@ def single_step(
 
 
 def change_services(
-    ctx: click.Context, plan: Callable[[Cluster], Sequence[Step]], **rules: Any
+    ctx: click.Context,
+    plan: Callable[[Cluster], Sequence[Step]],
+    *,
+    check: bool = False,
+    consent: Consent | None = None,
 ) -> Any:
-    """Like ``change_cluster``, for commands that change only services and images."""
-    from provision.cluster.gate.passage import change
+    """Run steps that change only services and images, and that lock their stacks themselves."""
+    from provision.cluster.gate.executor import execute_as_guest
 
-    workspace, name = settings(ctx).workspace, settings(ctx).cluster
-    return change(workspace, name, lambda visit: plan(visit.cluster), scope="services", **rules)
+    cluster = open_cluster(ctx)
+    return execute_as_guest(cluster.store, plan(cluster), check=check, consent=consent)
 
 
 def open_cluster(ctx: click.Context) -> Cluster:

@@ -15,6 +15,7 @@ from provision.cli.operation import (
 )
 from provision.cli.output import steps
 from provision.cluster.act.steps import Step
+from provision.cluster.survey.changes import Effect
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -45,9 +46,18 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
     def plan(operation: ConsulOperation) -> list[Step]:
         loss = assess(operation)
         run = partial(recover, operation, loss)
-        return [Step("form Consul from the remaining servers", run, (), loss.lines(), "Continue?")]
+        return [
+            Step(
+                "form Consul from the remaining servers",
+                run,
+                [Effect("replace", "Consul's", "servers")],
+                loss.lines(),
+                "Continue?",
+                repairs=True,
+            )
+        ]
 
-    change_cluster(ctx, ConsulOperation, plan, destroys=True, consent=consent(yes=yes))
+    change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -82,12 +92,17 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
         loss = assess(operation, operation.cluster.node(node) if node else None)
         run = partial(recover, operation, loss)
         return [
-            Step(f"make {loss.kept.node.name} the only manager", run, (), loss.lines(), "Continue?")
+            Step(
+                f"make {loss.kept.node.name} the only manager",
+                run,
+                [Effect("replace", "the swarm's", "managers")],
+                loss.lines(),
+                "Continue?",
+                repairs=True,
+            )
         ]
 
-    change_cluster(
-        ctx, SwarmOperation, plan, complete=False, destroys=True, consent=consent(yes=yes)
-    )
+    change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps(
         [
             ("provision up", "create the missing machines"),
@@ -115,9 +130,15 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
         target = operation.cluster.node(node)
         run = partial(reset_discarded_manager, operation, target)
         question = f"Discard the swarm state on {node}?"
-        return [Step(f"let {target.name} leave the old swarm", run, question=question)]
+        return [
+            Step(
+                f"let {target.name} leave the old swarm",
+                run,
+                [Effect("delete", "the swarm's", "state", target.name)],
+                question=question,
+                repairs=True,
+            )
+        ]
 
-    change_cluster(
-        ctx, SwarmOperation, plan, complete=False, destroys=True, consent=consent(yes=yes)
-    )
+    change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps([("provision bootstrap swarm", "join it to the swarm")])

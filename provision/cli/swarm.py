@@ -21,6 +21,7 @@ from provision.cli.operation import (
 from provision.cli.output import progress, steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
 from provision.cluster.act.steps import Step
+from provision.cluster.survey.changes import Effect
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -99,7 +100,7 @@ def rotate_ca(ctx: click.Context, /) -> None:
     from provision.cluster.swarm.credentials import rotate_authority
 
     plan = single_step("replace the swarm's certificate authority", rotate_authority)
-    change_cluster(ctx, SwarmOperation, plan, settles=True)
+    change_cluster(ctx, SwarmOperation, plan)
 
 
 @command.command("autolock")
@@ -120,7 +121,7 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     from provision.cluster.swarm.autolock import declare
 
     plan = single_step(f"turn autolock {state}", declare, state == "on")
-    change_cluster(ctx, SwarmOperation, plan, settles=True)
+    change_cluster(ctx, SwarmOperation, plan)
     secrets = open_cluster(ctx).store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
@@ -141,7 +142,10 @@ def unlock(ctx: click.Context, /) -> None:
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.restart import unlock_and_repair
 
-    if not change_cluster(ctx, SwarmOperation, single_step("unlock managers", unlock_and_repair)):
+    def plan(operation: SwarmOperation) -> list[Step]:
+        return [Step("unlock managers", partial(unlock_and_repair, operation), repairs=True)]
+
+    if not change_cluster(ctx, SwarmOperation, plan):
         click.echo("no manager is locked")
 
 
@@ -215,10 +219,11 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
             return []
         click.echo()
         run = partial(upgrades.upgrade, operation, plan, keep_backup=not no_backup, force=force)
-        return [Step("upgrade Docker on one node at a time", run)]
+        return [Step("upgrade Docker on one node at a time", run, repairs=True)]
 
     if check:  # This needs no lock, and works on an imported cluster.
-        change_cluster(ctx, SwarmOperation, upgrading, scope="services", rehearses=True)
+        with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
+            upgrading(operation)
         return
     versions = change_cluster(ctx, SwarmOperation, upgrading)
     click.echo()
@@ -266,7 +271,7 @@ def backup(
         return save(operation, file, node=manager, vault=vault)
 
     plan = single_step(f"copy the state of a manager to {file}", run)
-    summary = change_cluster(ctx, SwarmOperation, plan, settles=True)
+    summary = change_cluster(ctx, SwarmOperation, plan)
     for line in summary.lines():
         click.echo(line)
     encryption = "encrypted" if vault else "not encrypted"
@@ -317,11 +322,18 @@ def restore(
         restoration = prepare(operation, archive, operation.cluster.node(node) if node else None)
         run = partial(restore_swarm, operation, archive, restoration)
         return [
-            Step(f"restore {file}", run, (), restoration.lines(), "Restore this backup?"),
+            Step(
+                f"restore {file}",
+                run,
+                [Effect("replace", "the swarm's", "state")],
+                restoration.lines(),
+                "Restore this backup?",
+                repairs=True,
+            ),
             Step(
                 "copy images to the nodes", partial(copy_to_new_nodes, operation.cluster, progress)
             ),
         ]
 
-    change_cluster(ctx, SwarmOperation, plan, destroys=True, consent=consent(yes=yes))
+    change_cluster(ctx, SwarmOperation, plan, consent=consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from provision.agent.survey.owner import MARK
 from provision.cluster.act.creation import on_each_machine
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.data import saved_volumes
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.former_servers import Departure
@@ -67,14 +67,14 @@ def down(
     # The removal of a whole cluster needs no --delete-volumes.
     consent = Consent(accept is None, True, prompt=accept, show_effect=show)
 
-    def plan(visit: Visit) -> list[Step]:
-        store, sessions = visit.store, visit.sessions
-        forgetting = partial(Step, f"remove {store.directory}")
+    def plan(execution: Execution) -> list[Step]:
+        store, end = execution.store, Effect("delete", "cluster", name)
+        forgetting = partial(Step, f"remove {store.directory}", reach=Reach.WORKSPACE)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
             return [forgetting(partial(_forget_import, store, progress), question=question)]
-        state = store.read()
-        cluster = visit.cluster if state else _reconstruct_cluster(store, has_directory)
+        state, sessions = store.read(), execution.sessions
+        cluster = execution.cluster if state else _reconstruct_cluster(store, has_directory)
         machines = cluster.driver.machines(cluster.spec)
         if not machines and not has_directory:
             raise no_such_cluster(store)
@@ -82,10 +82,12 @@ def down(
         if forget:
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
-            return [forgetting(partial(_forget, store), _unlock_key(store), question=question)]
+            return [
+                forgetting(partial(_forget, store), [*_unlock_key(store), end], question=question)
+            ]
         servers = [machine.name for machine in machines if machine.driver == "static"]
         _read_inventories(cluster, progress)
-        is_shown = bool(servers) or accept is not None or visit.check
+        is_shown = bool(servers) or accept is not None or execution.check
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
         departure = Departure.plan(cluster, sessions, survey, servers)
         effects = (
@@ -96,7 +98,11 @@ def down(
         run = partial(remove, cluster, sessions, departure, [m.name for m in machines], servers)
         return [
             Step(
-                f"remove cluster {name}", run, effects, question=_question(name, created, departure)
+                f"remove cluster {name}",
+                run,
+                [*effects, end],
+                question=_question(name, created, departure),
+                reach=Reach.OWNERSHIP,
             )
         ]
 
@@ -141,7 +147,7 @@ def down(
         return names
 
     with unlinked(store):
-        return change(workspace, name, plan, scope="files", destroys=True, consent=consent) or []
+        return execute(workspace, name, plan, consent=consent) or []
 
 
 def _forget_import(store: ClusterStore, progress: Progress) -> None:

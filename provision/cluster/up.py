@@ -17,14 +17,14 @@ from provision.cluster import old_up, ownership, servers
 from provision.cluster.act import port_restriction
 from provision.cluster.act.creation import create_missing, prepare, raise_failures
 from provision.cluster.act.phases import Phase, run_phases
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.consul.settings import take_from_nodes
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.data import volume_copy
-from provision.cluster.gate import passage
-from provision.cluster.gate.passage import Visit
+from provision.cluster.gate import executor
+from provision.cluster.gate.executor import Execution
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Shape as Shape
@@ -38,7 +38,7 @@ from provision.cluster.planning.plan import Plan, Proposal, propose, refuse, wit
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
 from provision.cluster.survey import preflight, versions
-from provision.cluster.survey.changes import Change
+from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
@@ -165,9 +165,9 @@ def up(
     output = output or CommandOutput()
     seconds: dict[str, float] = {}
 
-    def steps(visit: Visit) -> list[Step]:
-        store, sessions = visit.store, visit.sessions
-        visit.cleanup.enter_context(linked(store))
+    def steps(execution: Execution) -> list[Step]:
+        store, sessions = execution.store, execution.sessions
+        execution.cleanup.enter_context(linked(store))
         proposal = propose(
             store,
             request_of(options, name),
@@ -193,16 +193,17 @@ def up(
             baked,
             proposal.survey,
         )
+        execution.cluster = cluster
         if plan.needs_approval:
-            visit.refuse_loss()
-        is_shown = plan.needs_approval or visit.check
+            executor.guard_project(store, [Effect("replace", "cluster", name)])
+        is_shown = plan.needs_approval or execution.check
         if is_shown and install:
             plan = with_dry_run(proposal, sessions)
-        if plan.needs_approval and not visit.check:
+        if plan.needs_approval and not execution.check:
             _approve(plan, approve, consent)
 
         def step(phase: Phase[UpContext]) -> Step:
-            changes = [c for c in plan.changes if c.verb in phase.changes and visit.check]
+            changes = [c for c in plan.changes if c.verb in phase.changes and execution.check]
             return Step(
                 phase.description,
                 lambda: seconds.update(run_phases([phase], context)),
@@ -215,13 +216,14 @@ def up(
                 partial(_begin, context, proposal),
                 [effect for effect in plan.effects if is_shown or effect.loses_data],
                 question="Continue?" if plan.needs_approval else "",
+                reach=Reach.OWNERSHIP,
             ),
             *map(step, phases(has_consul=cluster.has_consul)),
             Step("save the settings", partial(_finish, context, seconds)),
         ]
 
     answers = consent or Consent(yes=approve is not None)
-    result: Up = passage.change(workspace, name, steps, scope="state", consent=answers)
+    result: Up = executor.execute(workspace, name, steps, consent=answers)
     return result
 
 

@@ -9,8 +9,10 @@ from functools import partial
 from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
+from provision.cluster import journal
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm import pins, returning
 from provision.data import contents, observe
 from provision.data.contents import Backup, Item, Result
@@ -71,7 +73,8 @@ def restore(
     snapshot = observe.with_copies(operation, snapshot, saved)
     if backup.entry.cluster_id != cluster.store.read_identity():
         operation.progress("warning: the backup is from another cluster, or from before a rebuild")
-    return _planned(operation, snapshot, partial(plan_restore, backup=backup, request=request))
+    planner = partial(plan_restore, backup=backup, request=request)
+    return _planned(operation, snapshot, planner, Effect("replace", "the", str(request)))
 
 
 def _latest(
@@ -123,11 +126,12 @@ def rehoming(
     """Return the steps of `cluster home`."""
     node = named and operation.cluster.node(named).name
     planner = partial(move.plan_home, service=service, named=node, with_data=with_data, empty=empty)
-    return _planned(operation, observe.observe(operation), planner)
+    home = Effect("replace", "the home of service", service)
+    return _planned(operation, observe.observe(operation), planner, home)
 
 
 def _planned(
-    operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan]
+    operation: Operation, snapshot: Snapshot, planner: Callable[[Snapshot], Plan], *overall: Effect
 ) -> list[Step]:
     """Plan twice, because only the files that get out of use are worth measuring."""
     snapshot = observe.with_images(operation, snapshot)
@@ -144,7 +148,10 @@ def _planned(
         )
         for step in plan.steps
     ]
-    first = [replace(s, details=[*map(clean, plan.notes), *s.details]) for s in steps[:1]]
+    first = [
+        replace(s, details=[*map(clean, plan.notes), *s.details], effects=[*overall, *s.effects])
+        for s in steps[:1]
+    ]
     return first + steps[1:]
 
 
@@ -153,7 +160,7 @@ def _run(step: Action[Operation], operation: Operation, pinned: Collection[str])
     try:
         step.run(operation)
     except BaseException:
-        if (operation.cluster.store.directory / returning.MOVING).exists():
+        if journal.MOVE.exists(operation.cluster.store):
             with suppress(NoAnswer):  # The next command does it.
                 returning.label_homes(operation)
                 if pinned:

@@ -15,13 +15,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.commands.throwaway import throwaway
 from provision.cluster.connections import node_ssh
 from provision.cluster.drills.drill import DrillCheck, Moment, Report
 from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
 from provision.cluster.gate import caller
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.request import apply
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.data import drill_cluster
@@ -92,15 +92,15 @@ def drill_restore(
     backup = Backup.open(repository, ClusterStore(workspace, name), named)
     root, saved = workspace / FOLDER, SavedCluster(_ignoring(backup, ignored))
     drill = _Drill(saved, timeout, variables or {}, on_moment, output or CommandOutput())
-    if caller.current().check:  # This scope takes no lock, so it creates no directory.
-        removal = Step("remove the copy", str)
-        change(root, "drill-copy", lambda visit: [*drill.steps(visit), removal], scope="services")
+    if caller.current().check:
+        removal = Step("remove the copy", str, reach=Reach.OWNERSHIP)
+        execute(root, "drill-copy", lambda execution: [*drill.steps(execution), removal])
     # The copy belongs to no project, and its removal needs no consent.
     with (
         caller.calling(caller.Caller()),
         throwaway(root, lambda copy: drill.note(f"remove {copy}"), kind="drill") as cluster,
     ):
-        change(root, cluster.store.name, drill.plan, scope="state")
+        execute(root, cluster.store.name, drill.plan)
     if ignored:
         drill.note(f"ignored: {', '.join(ignored)}")
     report = drill.report(sorted(set(ignored)))
@@ -159,13 +159,13 @@ class _Drill:
         self._services: Sequence[str] = ()
         self._isolation: Isolation | None = None
 
-    def steps(self, visit: Visit) -> list[Step]:
-        saved, name, manifest = self._saved, visit.store.name, self._backup.manifest
+    def steps(self, execution: Execution) -> list[Step]:
+        saved, name, manifest = self._saved, execution.store.name, self._backup.manifest
         request = drill_cluster.request(saved, name, self._engine.info)
         subnets = unused_subnets(self._engine, name, drill_cluster.old_networks(saved))
         request = replace(request, subnet=str(next(subnets)))
         names = successors(saved.declaration, apply(request, name))
-        copy = Rebuilding(visit, saved, names, self._output, self._variables)
+        copy = Rebuilding(execution, saved, names, self._output, self._variables)
         files, omitted = drill_cluster.settings(saved)
         details = copy.details()
         details.insert(1, f"age of the data: {self._age // 3600} h {self._age // 60 % 60} min")
@@ -191,9 +191,11 @@ class _Drill:
             Step("wait for the services", partial(self._wait, copy)),
         ]
 
-    def plan(self, visit: Visit) -> list[Step]:
+    def plan(self, execution: Execution) -> list[Step]:
         """Return the steps as one, which measures them and turns a failure into a finding."""
-        return [Step("drill restore", partial(self._run, self.steps(visit)))]
+        return [
+            Step("drill restore", partial(self._run, self.steps(execution)), reach=Reach.OWNERSHIP)
+        ]
 
     def note(self, text: str) -> None:
         self._moments.append(Moment(self._elapsed, clean(text)))

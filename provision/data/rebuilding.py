@@ -6,7 +6,6 @@ The data is in place before the swarm starts, so no service can start without it
 from __future__ import annotations
 
 import io
-import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -18,14 +17,13 @@ from typing import Any
 from provision import whole_file
 from provision.access.swarm import swarm_of
 from provision.access.view import NoAnswer
-from provision.cluster import ownership
+from provision.cluster import journal, ownership
 from provision.cluster.act.creation import raise_failures
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.consul import backup as consul_backup
 from provision.cluster.data.last_backup import LastBackup
-from provision.cluster.gate.passage import Kind, Visit, change
-from provision.cluster.gate.unfinished import REBUILDING
+from provision.cluster.gate.executor import Execution, Kind, execute
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.operation import ConsulOperation, SwarmOperation
@@ -45,10 +43,6 @@ from provision.report.command_output import CommandOutput
 
 START_TIMEOUT = 300.0
 """Seconds that the restored services may take to become healthy."""
-
-_WAITING = "rebuilt.json"
-"""The file in the cluster's directory while a rebuild lacks only healthy services. Unlike
-``REBUILDING``, it has no effect on other commands."""
 
 
 def rebuild(
@@ -75,21 +69,28 @@ def rebuild(
         MachineError: a service does not start. The cluster is usable, and the next call only waits.
     """
 
-    def plan(visit: Visit) -> list[Step]:
-        begun, waiting = _read(visit, REBUILDING), _read(visit, _WAITING)
-        if begun or not (waiting and _has_swarm(visit, waiting["swarm"])):
+    def plan(execution: Execution) -> list[Step]:
+        begun, waiting = (
+            journal.REBUILD.read(execution.store),
+            journal.REBUILT.read(execution.store),
+        )
+        if begun or not (waiting and _has_swarm(execution, waiting["swarm"])):
             waiting = {}
-        backup = Backup.open(repository, visit.store, named or (begun or waiting).get("backup"))
+        backup = Backup.open(repository, execution.store, named or (begun or waiting).get("backup"))
         saved = SavedCluster(backup)
         if waiting.get("backup") == backup.entry.id:
-            rebuilding = Rebuilding(visit, saved, waiting["names"], output, variables)
+            rebuilding = Rebuilding(execution, saved, waiting["names"], output, variables)
             note = f"{backup.entry}, is restored already; no data changes"
             return [replace(rebuilding.waiting(timeout), details=[note])]
         completed = begun["completed"] if begun.get("backup") == backup.entry.id else []
-        return restoring(visit, saved, completed)
+        return restoring(execution, saved, completed)
 
-    def restoring(visit: Visit, saved: SavedCluster, completed: list[str]) -> list[Step]:
-        store, old, is_new = visit.store, saved.declaration, not visit.store.state_file.exists()
+    def restoring(execution: Execution, saved: SavedCluster, completed: list[str]) -> list[Step]:
+        store, old, is_new = (
+            execution.store,
+            saved.declaration,
+            not execution.store.state_file.exists(),
+        )
         request = request_for(old, name, servers) if is_new else ClusterRequest(named=servers)
         arguments: dict[str, Any] = {"driver": driver, "driver_options": {}}
         if is_new and not (servers or driver):
@@ -97,7 +98,7 @@ def rebuild(
         proposal = propose(
             store,
             request,
-            visit.sessions,
+            execution.sessions,
             install=True,
             project=None,
             variables=variables,
@@ -105,7 +106,9 @@ def rebuild(
         )
         raise_failures(proposal.failures, "cannot be adopted")
         new = proposal.cluster.declaration
-        rebuilding = Rebuilding(visit, saved, successors(old, new), output, variables, completed)
+        rebuilding = Rebuilding(
+            execution, saved, successors(old, new), output, variables, completed
+        )
         if "data" not in completed:
             rebuilding.refuse_swarms(proposal)
         details = rebuilding.details()
@@ -121,31 +124,25 @@ def rebuild(
                 list(rebuilding.effects(proposal)),
                 details,
                 f"Rebuild cluster '{name}' from this backup?",
+                reach=Reach.OWNERSHIP,
             ),
             *rebuilding.restoring(has_consul=new.has_consul),
             *([] if rebuilding.obstacle else [rebuilding.waiting(timeout)]),
         ]
 
-    change(
+    execute(
         workspace,
         name,
         plan,
-        scope="state",
-        destroys=True,
         consent=consent,
         progress=output.progress,
         subscribers=[output],
     )
 
 
-def _read(visit: Visit, name: str) -> Any:
-    file = visit.store.directory / name
-    return json.loads(file.read_bytes()) if file.exists() else {}
-
-
-def _has_swarm(visit: Visit, identity: str) -> bool:
+def _has_swarm(execution: Execution, identity: str) -> bool:
     """Return whether the cluster runs the swarm with this ID."""
-    view = visit.cluster.view(visit.sessions)
+    view = execution.cluster.view(execution.sessions)
     for manager in view.managers:
         with suppress(NoAnswer):
             swarm = swarm_of(view, manager).get("Cluster") or {}
@@ -167,14 +164,14 @@ class Rebuilding:
 
     def __init__(
         self,
-        visit: Visit,
+        execution: Execution,
         saved: SavedCluster,
         names: Mapping[str, str],
         output: CommandOutput,
         variables: Mapping[str, Any],
         completed: Sequence[str] = (),
     ) -> None:
-        self._visit, self._store, self._output = visit, visit.store, output
+        self._execution, self._store, self._output = execution, execution.store, output
         self._saved, self._backup, self._names = saved, saved.backup, names
         self._completed, self._variables = list(completed), variables
         self.workloads = Workloads(saved.backup, saved.declaration, names)
@@ -227,10 +224,10 @@ class Rebuilding:
                 )
                 error.hint = "; ".join(filter(None, [error.hint, advice]))
                 raise
-            (self._store.directory / _WAITING).unlink()
+            journal.REBUILT.clear(self._store)
             return healthy
 
-        return Step("wait for the services", wait)
+        return Step("wait for the services", wait, reach=Reach.OWNERSHIP)
 
     def _warn_of_obstacle(self) -> Iterator[str]:
         if self.obstacle:
@@ -249,13 +246,13 @@ class Rebuilding:
 
     def _record(self) -> None:
         progress = {"backup": self._backup.entry.id, "completed": self._completed}
-        self._store.write_file(self._store.directory / REBUILDING, json.dumps(progress))
+        journal.REBUILD.write(self._store, progress)
         LastBackup(self._backup.entry.time, str(self._backup.repository)).write(self._store)
 
     def refuse_swarms(self, proposal: Proposal) -> None:
         survey, present = proposal.survey, proposal.present
         busy = [f"{name} is in a swarm" for name, node in survey.nodes.items() if node.is_in_swarm]
-        if not (self._store.directory / REBUILDING).exists():
+        if not journal.REBUILD.exists(self._store):
             busy += [f"{name} does not answer" for name in survey.silent]
             disks = (
                 surviving_disks(present, present.driver.machines(present.spec)) if present else ()
@@ -271,6 +268,8 @@ class Rebuilding:
 
     def effects(self, proposal: Proposal) -> Iterator[Effect]:
         yield from proposal.plan.effects
+        if proposal.present:
+            yield Effect("replace", "cluster", self._store.name, details="by the one in the backup")
         if "data" not in self._completed:
             yield from self.workloads.effects(proposal.survey.nodes)
         if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
@@ -296,9 +295,9 @@ class Rebuilding:
         return content, "Docker cannot restore a swarm with autolock" if about.locked else ""
 
     def operation(self, kind: type[Kind]) -> Kind:
-        self._visit.cluster = self._visit.read_cluster()
-        self._visit.cluster.use_settings(None, self._variables)
-        return self._visit.operation(kind)
+        self._execution.cluster = self._execution.read_cluster()
+        self._execution.cluster.use_settings(None, self._variables)
+        return self._execution.operation(kind)
 
     def _restore_data(self) -> None:
         self.workloads.restore(self.operation(SwarmOperation))
@@ -331,7 +330,7 @@ class Rebuilding:
         self.workloads.restore_swarm(operation, self._swarm, manager)
 
     def _finish(self) -> None:
-        store, progress = self._store, partial(self._visit.progress, "")
+        store, progress = self._store, partial(self._execution.progress, "")
         self._bootstrap("consul", "swarm")
         for part, command in (("monitoring", "monitoring install"), ("registry", "image registry")):
             if store.secrets.with_name(f"{part}.yml").exists():
@@ -343,5 +342,5 @@ class Rebuilding:
         if not self.obstacle:
             swarm = self._backup.manifest["swarm"]["swarm"]
             waiting = {"backup": self._backup.entry.id, "swarm": swarm, "names": self._names}
-            store.write_file(store.directory / _WAITING, json.dumps(waiting))
-        (store.directory / REBUILDING).unlink()
+            journal.REBUILT.write(store, waiting)
+        journal.REBUILD.clear(store)

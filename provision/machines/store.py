@@ -144,8 +144,8 @@ class ClusterStore:
 
         if self._read_unlocked:
             raise RuntimeError("the state was read before it was locked, so it may be out of date")
-        if self.imported.exists() and not imported:
-            raise self._imported_error()
+        if not imported:
+            self.require_home()
         folders = (self.directory, self.directory.parent, self.root)
         new_folders = [folder for folder in folders if not folder.exists()]
         self._make_directory()
@@ -335,16 +335,19 @@ class ClusterStore:
         with suppress(FileNotFoundError):
             shutil.rmtree(self.directory)
 
-    def _imported_error(self) -> UsageError:
+    def require_home(self) -> None:
+        """Raise UsageError if the cluster was imported."""
+        if not self.imported.exists():
+            return
         with suppress(OSError, ValueError, KeyError):
             home = str(json.loads(self.imported.read_text(encoding="utf-8"))["home"])
-            return UsageError(
+            raise UsageError(
                 f"cluster '{self.name}' was imported, and its nodes can only be changed in its "
                 f"home workspace, {home}",
                 hint="run `provision cluster import --take-over FILE` to make this workspace its "
                 "home, if the other one is lost",
             )
-        return UsageError(
+        raise UsageError(
             f"cluster '{self.name}' was imported",
             hint="run `provision cluster import FILE` to import it again",
         )

@@ -22,11 +22,12 @@ from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cli.output import progress as show_progress
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
+from provision.cluster.gate import lock as stack_lock
 from provision.cluster.images.names import is_version_of
 from provision.cluster.images.source import ImageSource
 from provision.compose.stack import Stack
 from provision.errors import TaskFailed
-from provision.stacks import commands, request, stack_lock
+from provision.stacks import commands, request
 from provision.stacks.commands import Progress
 from provision.stacks.executor import execute
 from provision.stacks.observe import observe

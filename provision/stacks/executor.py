@@ -8,7 +8,8 @@ from dataclasses import replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.gate.passage import guard_project
+from provision.cluster.gate.executor import guard_project
+from provision.cluster.gate.lock import locked
 from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import convert_no_answer
 from provision.errors import TaskFailed
@@ -18,7 +19,6 @@ from provision.stacks.planning.plan import Plan
 from provision.stacks.releases import History
 from provision.stacks.request import DeployOptions
 from provision.stacks.snapshot import Snapshot
-from provision.stacks.stack_lock import locked
 from provision.terminal import clean
 from provision.transport.pool import SessionPool
 
@@ -64,8 +64,7 @@ def execute(
         while (plan := planner(snapshot)).questions:
             answers = observe.answer(nodes, plan.questions, may_pull=not options.check)
             snapshot = replace(snapshot, answers={**snapshot.answers, **answers})
-        if any(effect.verb == "delete" for step in plan.steps for effect in step.effects()):
-            guard_project(cluster.store)
+        guard_project(cluster.store, (effect for step in plan.steps for effect in step.effects()))
         for text in plan.image_warnings:
             if warn:
                 warn(clean(text))

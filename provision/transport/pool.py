@@ -232,6 +232,14 @@ class SessionPool:
         connection = self._connections.peek(target)
         return connection.control_path() if isinstance(connection, OpenSshConnection) else []
 
+    def has_reached(self, name: str) -> bool:
+        """Return whether a login to this host has succeeded."""
+        return any(target.name == name for target in self._reached.copy())
+
+    def with_own_agents(self) -> SessionPool:
+        """Return a pool that uses the open logins of this one, and closes them when it closes."""
+        return SessionPool(lambda target: self._connections.peek(target) or self._log_in(target))
+
     def reset(self, target: Target) -> None:
         _close_all(self._sessions.take(lambda key: key[0] == target))  # type: ignore[index]
         _close_all(self._connections.take(lambda key: key == target))

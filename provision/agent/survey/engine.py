@@ -17,7 +17,7 @@ TIMEOUT = 25
 
 def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
     """Return this part of the survey, and the Engine's ``/info``."""
-    if not _is_running():
+    if not is_running():
         answer = stored.read(stored.Disk())
         if not shutil.which("dockerd"):
             answer["state"] = "absent"
@@ -45,7 +45,7 @@ def read() -> Tuple[Dict[str, Any], Dict[str, Any]]:
     return answer, info
 
 
-def _is_running() -> bool:
+def is_running() -> bool:
     """Return whether dockerd runs. Connecting to its socket would let systemd start it."""
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:

@@ -18,13 +18,13 @@ from provision.agent.docker.service import mode_of, with_digest
 from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
-from provision.cli import context
 from provision.cli.deploy import waiting_options
 from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
-from provision.cli.operation import gated
+from provision.cli.operation import change_services, gated
 from provision.cli.output import progress
 from provision.cluster.act.steps import Step
+from provision.cluster.survey.changes import Effect
 from provision.errors import TaskFailed, UsageError
 
 Spec = dict[str, Any]
@@ -35,17 +35,12 @@ def _one_step(function: Callable[..., None]) -> Callable[..., None]:
 
     @wraps(function)
     def run(**options: Any) -> None:
-        from provision.cluster.gate import passage
-
-        step = Step(f"run `service {function.__name__}`", partial(function, **options))
-        common = context.settings(click.get_current_context())
-        passage.change(
-            common.workspace,
-            common.cluster,
-            lambda visit: [step],
-            scope="services",
-            destroys=function.__name__ == "rm",
+        verb = function.__name__
+        effects = (
+            [Effect("delete", "service", name) for name in options["names"]] if verb == "rm" else []
         )
+        step = Step(f"run `service {verb}`", partial(function, **options), effects)
+        change_services(click.get_current_context(), lambda cluster: [step])
 
     return gated(run)
 

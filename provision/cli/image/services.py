@@ -69,7 +69,11 @@ def push(
     def plan(cluster: Cluster) -> list[Step]:
         nodes = nodes_of(cluster, pattern)
         return [
-            Step(f"push {', '.join(source.images)}", partial(send, cluster, nodes, source))
+            Step(
+                f"push {', '.join(source.images)}",
+                partial(send, cluster, nodes, source),
+                dry_run=partial(send, cluster, nodes, source),
+            )
             for source in image_sources(cluster, images)
         ]
 
@@ -91,7 +95,7 @@ def push(
             summary = [f"{count} {outcome}" for outcome, count in counts.items() if count]
             click.echo(", ".join(summary))
 
-    change_services(ctx, plan, rehearses=check)
+    change_services(ctx, plan, check=check)
     return exit_code
 
 

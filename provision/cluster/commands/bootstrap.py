@@ -14,7 +14,7 @@ from typing import Any
 from provision import grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster import ownership
+from provision.cluster import journal, ownership
 from provision.cluster.act import port_restriction
 from provision.cluster.act.phases import Phase, run_phases
 from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
@@ -25,7 +25,7 @@ from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.credentials import consul_tls
 from provision.cluster.data import volume_copy
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.probe import build_probe_image
 from provision.cluster.images.push import copy_to_new_nodes
 from provision.cluster.images.registry import trust_everywhere
@@ -143,20 +143,22 @@ def bootstrap(
         _refuse_other_declaration(cluster)
         if "swarm" not in parts:
             cluster.require_consul()
-        cluster.require_machines()
         network_check.declared_mtu(
             declared_variables(cluster, cluster.declaration.managers[0].name)
         )
 
-    def plan(visit: Visit) -> list[Step]:
-        cluster, operation = visit.cluster, visit.operation(Operation)
-        context = BootstrapContext(cluster, visit.sessions, output, check)
+    def plan(execution: Execution) -> list[Step]:
+        prepare(execution.cluster)
+        cluster, operation = execution.cluster, execution.operation(Operation, complete=True)
+        context = BootstrapContext(cluster, execution.sessions, output, check)
         context.skip_network_check = skip_network_check
         wanted = parts if cluster.has_consul else ("swarm",)
         steps = [
             Step(
                 f"form {' and '.join(wanted)}",
                 partial(_form_all, context, operation, wanted, changes),
+                repairs=True,
+                dry_run=partial(_form_all, context, operation, wanted, changes),
             )
         ]
         if "swarm" in wanted and not check:
@@ -169,16 +171,15 @@ def bootstrap(
             ]
         if not check:
             steps.append(
-                Step("save the settings", partial(cluster.project.store_variables, visit.store))
+                Step("save the settings", partial(cluster.project.store_variables, execution.store))
             )
         return steps
 
-    change(
+    execute(
         workspace,
         name,
         plan,
-        rehearses=check,
-        prepare=prepare,
+        check=check,
         progress=output.progress,
         subscribers=[output],
     )
@@ -263,7 +264,7 @@ def check_network(context: BootstrapContext, output: PhaseOutput, *, parts: Sequ
     view = context.cluster.view(context.sessions)
     variables = {node.name: declared_variables(context.cluster, node.name) for node in view.nodes}
     is_forming = "consul" in parts and (
-        context.is_new or context.cluster.store.first_bootstrap.exists()
+        context.is_new or journal.FIRST_BOOTSTRAP.exists(context.cluster.store)
     )
     context.mtu = network_check.preflight(view, output, parts, variables, is_forming=is_forming)
 
@@ -282,9 +283,9 @@ def _note_first_bootstrap(context: BootstrapContext) -> bool:
         return False
 
     if not context.is_new or not all(map(is_outside_swarm, view.managers)):
-        return store.first_bootstrap.exists()
+        return journal.FIRST_BOOTSTRAP.exists(store)
     if not context.check:
-        store.write_file(store.first_bootstrap, "")
+        journal.FIRST_BOOTSTRAP.write(store)
     return True
 
 
@@ -314,8 +315,8 @@ def form_consul(context: BootstrapContext, output: PhaseOutput) -> None:
         with suppress(MachineError):  # A dry run has not started Consul.
             repair()
     else:
-        context.cluster.store.first_bootstrap.unlink(missing_ok=True)
-        context.cluster.store.joining_consul.unlink(missing_ok=True)
+        journal.FIRST_BOOTSTRAP.clear(context.cluster.store)
+        journal.CONSUL_JOIN.clear(context.cluster.store)
     output.result = f"{_roles(context, 'server', 'client')}, {output.changes}"
     output.result += f", {quantity(len(repairs), 'repair')}" if repairs else ""
 
@@ -327,9 +328,8 @@ def join_consul(context: BootstrapContext, output: PhaseOutput) -> None:
     """
     if not context.cluster.has_consul:
         return
-    record = context.cluster.store.joining_consul
     agents = newcomers.read_agents(context.cluster.view(context.sessions))
-    joining = newcomers.decide(agents, record.read_text().split() if record.exists() else ())
+    joining = newcomers.decide(agents, journal.CONSUL_JOIN.read(context.cluster.store).split())
     problems = list(joining.problems)
     if joining.new:
         try:
@@ -351,7 +351,7 @@ def _join(context: BootstrapContext, output: PhaseOutput, joining: newcomers.Joi
     if not context.check:
         ownership.record_forming(cluster, context.sessions, ["consul"])
         # After an interruption, a node may have an agent, but no token or name server yet.
-        cluster.store.write_file(cluster.store.joining_consul, "\n".join(joining.new))
+        journal.CONSUL_JOIN.write(cluster.store, "\n".join(joining.new))
     run_playbooks(
         cluster,
         ["consul"],
@@ -365,7 +365,7 @@ def _join(context: BootstrapContext, output: PhaseOutput, joining: newcomers.Joi
         return
     if servers := [server for server in view.servers if server.name in joining.members]:
         reconcile(view, servers[0], restart=False)  # A new node may have the name of a lost one.
-    cluster.store.joining_consul.unlink()
+    journal.CONSUL_JOIN.clear(cluster.store)
     if not joining.problems:
         _wait(context, output, "consul")
 

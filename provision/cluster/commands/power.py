@@ -11,11 +11,11 @@ from provision import grouping
 from provision.access.view import Finding
 from provision.cluster import ownership, servers
 from provision.cluster.act.creation import on_each_machine, raise_failures
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import first_aid, status
 from provision.cluster.credentials import consul_tls
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.machine.lifecycle import protection, start_locked
 from provision.cluster.operation import Operation
 from provision.cluster.survey import owner
@@ -72,22 +72,26 @@ def stop(
     """
     output = output or CommandOutput()
 
-    def plan(visit: Visit) -> list[Step]:
+    def plan(execution: Execution) -> list[Step]:
+        _refuse_servers(execution.cluster)
         off = (MachineState.STOPPED, MachineState.ABSENT)
-        names = [machine for machine, state in _states(visit.cluster).items() if state not in off]
+        names = [
+            machine for machine, state in _states(execution.cluster).items() if state not in off
+        ]
         if not names:
             return []
-        losses = list(outage.losses(visit.survey, names))
-        stop_all = partial(_power_off, visit.cluster, names, output)
-        return [protection(visit, names), Step(f"stop {grouping.names(names)}", stop_all, losses)]
+        losses = list(outage.losses(execution.survey, names))
+        stop_all = partial(_power_off, execution.cluster, names, output)
+        return [
+            protection(execution, names),
+            Step(f"stop {grouping.names(names)}", stop_all, losses, reach=Reach.MACHINES),
+        ]
 
     return (
-        change(
+        execute(
             workspace,
             name,
             plan,
-            scope="machines",
-            prepare=_refuse_servers,
             consent=consent,
             progress=output.progress,
         )
@@ -133,8 +137,9 @@ def start(
     """
     output = output or CommandOutput()
 
-    def plan(visit: Visit) -> list[Step]:
-        cluster = visit.cluster
+    def plan(execution: Execution) -> list[Step]:
+        cluster = execution.cluster
+        cluster.require_machines()
         states = _states(cluster)
         if lost := [machine for machine, state in states.items() if state is MachineState.ABSENT]:
             raise UsageError(
@@ -142,14 +147,17 @@ def start(
                 hint="run `provision up` to create them and to start the others",
             )
         stopped = _silent(states)
-        owner.refuse(cluster, look(cluster, visit.sessions, parts=["owner"], skip=stopped))
+        owner.refuse(cluster, look(cluster, execution.sessions, parts=["owner"], skip=stopped))
         return [
             Step(
                 f"start {grouping.names(stopped) or 'no machine'}",
                 partial(power_on, cluster, list(stopped)),
+                reach=Reach.MACHINES,
             ),
             Step(
-                "wait until the cluster is healthy", lambda: Started(list(stopped), wait(cluster))
+                "wait until the cluster is healthy",
+                lambda: Started(list(stopped), wait(cluster)),
+                reach=Reach.MACHINES,
             ),
         ]
 
@@ -166,9 +174,7 @@ def start(
             operation = Operation(cluster, sessions, partial(phase.progress, ""), [phase])
             return _wait_until_healthy(operation, phase, timeout)
 
-    started: Started = change(
-        workspace, name, plan, scope="machines", prepare=Cluster.require_machines
-    )
+    started: Started = execute(workspace, name, plan)
     return started
 
 

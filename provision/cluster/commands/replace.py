@@ -21,7 +21,7 @@ from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.names import names_to_save, plain_name
 from provision.cluster.images.oci import relay
 from provision.cluster.node_variables import require_readable
@@ -77,8 +77,9 @@ def replace(
         MachineError: a step failed.
     """
 
-    def steps(visit: Visit) -> list[Step]:
-        operation = visit.operation(Operation)
+    def steps(execution: Execution) -> list[Step]:
+        require_readable(execution.cluster)
+        operation = execution.operation(Operation)
         cluster, old = operation.cluster, operation.cluster.node(node)
         declaration = cluster.declaration
         if declaration.node(old.name).is_server:
@@ -109,11 +110,15 @@ def replace(
             remove_from_clusters(operation, old, force=force, force_cost=True, wait=wait)
             cluster.declaration = declaration
             _destroy(operation, old, saved_volumes.read(cluster.store, old.name))
-            visit.sessions.close()
+            execution.sessions.close()
 
         return [
             saving,
-            Step(f"destroy the machine of {old.name}", destroy),
+            Step(
+                f"destroy the machine of {old.name}",
+                destroy,
+                [Effect("replace", "machine", old.name)],
+            ),
             *rebuilding(old, parts),
         ]
 
@@ -124,14 +129,15 @@ def replace(
             output.progress(old.name, "replaced")
 
         create = partial(up, workspace, name, {}, driver=None, output=output)
-        return [Step(f"create {old.name} again", create), Step("let it join the cluster", join)]
+        return [
+            Step(f"create {old.name} again", create, repairs=True),
+            Step("let it join the cluster", join),
+        ]
 
-    change(
+    execute(
         workspace,
         name,
         steps,
-        destroys=True,
-        prepare=require_readable,
         consent=consent or Consent(yes=True),
         progress=output.progress,
         subscribers=[output],

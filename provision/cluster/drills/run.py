@@ -18,7 +18,7 @@ from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
 from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.node_variables import setting
 from provision.errors import MachineError, UsageError
 from provision.transport.pool import SessionPool
@@ -68,8 +68,9 @@ def run_drills(
     observer = observer or Observer()
     reports: list[Report] = []
 
-    def plan(visit: Visit) -> list[Step]:
-        cluster = visit.cluster
+    def plan(execution: Execution) -> list[Step]:
+        cluster = execution.cluster
+        cluster.require_machines()
         if all(drill.needs_consul for drill in drills):
             cluster.require_consul()
         possible = [drill for drill in drills if cluster.has_consul or not drill.needs_consul]
@@ -87,7 +88,7 @@ def run_drills(
             observer.on_end(reports[-1])
 
     with _signals_as_interrupt():
-        change(workspace, name, plan, prepare=Cluster.require_machines, settles=True)
+        execute(workspace, name, plan)
     return reports
 
 

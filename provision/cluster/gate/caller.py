@@ -23,11 +23,13 @@ class Caller:
         selection: how it has selected the cluster; None if it knows the workspace.
         consent: applies to commands that have no options for it.
         check: only show the steps, and raise ``DryRunFinished``.
+        command: its name without arguments, for those who wait for its lock.
     """
 
     selection: Selection | None = None
     consent: Consent = field(default_factory=Consent)
     check: bool = False
+    command: str = ""
 
 
 _current: ContextVar[Caller] = ContextVar("caller")

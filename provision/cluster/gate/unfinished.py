@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,6 +9,7 @@ from functools import partial
 
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, NoAnswer
+from provision.cluster import journal
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import outage, recover, restart, returning
@@ -41,29 +41,20 @@ class Work:
         return clean(f"{self.subject} is not finished; run `{self.command}`")
 
 
-REBUILDING = "rebuilding"
-"""The file in the cluster's directory with the ID of a backup, and the restored parts."""
+def _work(entry: journal.Entry) -> Work:
+    finishers: dict[journal.Entry, Callable[[Operation], None]] = {
+        journal.MOVE: returning.label_homes,
+        journal.PINS: outage.end,
+    }
+    return Work(entry.subject, entry.arguments, finishers.get(entry))
 
-REBUILD = Work("the rebuild from a backup", "cluster restore")
 
-RECOVERY = Work("the recovery of the swarm", "recover swarm")
-
-_MARKERS = {
-    "reclaiming": Work("reclaiming the cluster", "cluster reclaim"),
-    "restoring": Work("the restore of the swarm", "swarm restore FILE"),
-    "first-bootstrap": Work("the first bootstrap", "bootstrap"),
-    "joining-consul": Work("joining nodes to Consul", "bootstrap"),
-    "consul/next-ca.pem": Work("the rotation of Consul's CA", "consul rotate certs --authority"),
-    returning.LABELS: Work("the return of nodes to the swarm", "bootstrap swarm"),
-    returning.MOVING: Work("a move or restore of data", "bootstrap swarm", returning.label_homes),
-    "pinned": Work("the return of pinned services to their data", "start", outage.end),
-}
-"""Maps files in the cluster's directory to the work during which they exist."""
+REBUILD, RECOVERY = _work(journal.REBUILD), _work(journal.RECOVERY)
 
 
 def read(store: ClusterStore, view: ClusterView | None) -> Iterator[Work]:
     """Yield the unfinished work that this workspace and the nodes that answer have recorded."""
-    if (store.directory / REBUILDING).exists():  # It finishes everything else.
+    if journal.REBUILD.exists(store):  # It finishes everything else.
         yield REBUILD
         return
     if view is not None:
@@ -81,23 +72,14 @@ def read(store: ClusterStore, view: ClusterView | None) -> Iterator[Work]:
     for grant in Grants(store).all():
         if grant.revoked:
             yield Work(f"revoking the access of {grant.name}", f"cluster revoke {grant.name}")
-    yield from (work for name, work in _MARKERS.items() if (store.directory / name).exists())
+    yield from (_work(entry) for entry in journal.REPORTED if entry.exists(store))
 
 
 def refuse_half_rebuilt(store: ClusterStore) -> None:
     """Raise UsageError if a command could form an empty swarm in place of the one in a backup."""
-    marker = store.directory / REBUILDING
-    if marker.exists() and "swarm" not in json.loads(marker.read_bytes())["completed"]:
+    marker = journal.REBUILD.path(store)
+    if marker.exists() and "swarm" not in journal.REBUILD.read(store)["completed"]:
         raise UsageError(
             f"nothing was changed, because {REBUILD.subject} is not finished",
             hint=f"run `{REBUILD.command}` again; to give it up, remove {marker}",
         )
-
-
-def settle(operation: Operation, *, check: bool) -> None:
-    """Finish what can be finished, and name the rest."""
-    for work in read(operation.cluster.store, operation.view):
-        if work.finish and not check:
-            work.finish(operation)
-        else:
-            operation.progress(f"warning: {work}")

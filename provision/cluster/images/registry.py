@@ -23,7 +23,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.pack import Settings, Tree, pack
 from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, Pushed, push
@@ -130,10 +130,10 @@ def run(
         MachineError: the image could not be copied, or the playbook failed.
     """
 
-    def plan(visit: Visit) -> list[Step]:
-        registry = _declare(visit.cluster, node, host, port, image)
+    def plan(execution: Execution) -> list[Step]:
+        registry = _declare(execution.cluster, node, host, port, image)
         description = f"run the registry {registry.address} on {registry.node}"
-        return [Step(description, partial(install, visit.cluster, registry))]
+        return [Step(description, partial(install, execution.cluster, registry))]
 
     def install(cluster: Cluster, registry: Registry) -> Registry:
         _issue_certificates(cluster, registry)
@@ -161,7 +161,7 @@ def run(
             )
         return registry
 
-    running: Registry = change(workspace, name, plan, settles=True, progress=progress)
+    running: Registry = execute(workspace, name, plan, progress=progress)
     return running
 
 

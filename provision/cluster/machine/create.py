@@ -13,11 +13,11 @@ from typing import Any
 
 from provision.cluster import ownership
 from provision.cluster.act.creation import create_missing, prepare
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster, stored_declaration
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import docker_tls
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.images.bake import with_baked_images
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.model.request import absolute_image, is_same_image
@@ -84,13 +84,13 @@ def create(
             hint="use up to 63 lower-case letters, digits and hyphens, as in a host name",
         )
 
-    def plan(visit: Visit) -> list[Step]:
-        visit.cleanup.enter_context(linked(visit.store))
-        cluster = _cluster_with(visit.store, machine, progress)
+    def plan(execution: Execution) -> list[Step]:
+        execution.cleanup.enter_context(linked(execution.store))
+        cluster = _cluster_with(execution.store, machine, progress)
         ownership.require_adoptable(cluster)
         verb = "adopt" if cluster.declaration.node(machine.name).is_server else "create"
         return [
-            Step(f"{verb} {machine.name}", partial(bring_up, cluster)),
+            Step(f"{verb} {machine.name}", partial(bring_up, cluster), reach=Reach.OWNERSHIP),
             Step(f"install Docker on {machine.name}", partial(install, cluster)),
         ]
 
@@ -122,7 +122,7 @@ def create(
                 progress("", f"warning: {line}")
         return cluster_machine
 
-    created: ClusterMachine = change(workspace, cluster_name, plan, scope="state")
+    created: ClusterMachine = execute(workspace, cluster_name, plan)
     return created
 
 

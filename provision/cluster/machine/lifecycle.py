@@ -9,13 +9,13 @@ from typing import Any
 from provision.access.agent_nodes import PasswordRefused
 from provision.cluster import ownership, servers
 from provision.cluster.act.creation import on_each_machine, raise_failures
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster
 from provision.cluster.credentials import docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.data import saved_volumes
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.nodes.removal import forget
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
@@ -35,23 +35,23 @@ from provision.transport.pool import SessionPool
 
 def _change(
     machines: Sequence[ClusterMachine],
-    plan: Callable[[Visit, list[str]], list[Step]],
+    plan: Callable[[Execution, list[str]], list[Step]],
     **rules: Any,
 ) -> None:
     """Take machines of one or several clusters through the gate."""
     names = {group[0].cluster.name: [m.name for m in group] for group in by_cluster(machines)}
 
-    def plan_cluster(visit: Visit) -> list[Step]:
-        for name in names[visit.store.name]:
-            if name not in visit.cluster.endpoints:
+    def plan_cluster(execution: Execution) -> list[Step]:
+        for name in names[execution.store.name]:
+            if name not in execution.cluster.endpoints:
                 raise UsageError(
                     f"another process has just removed machine '{name}'",
                     hint="run `provision machine ls` to list the remaining machines",
                 )
-        return plan(visit, names[visit.store.name])
+        return plan(execution, names[execution.store.name])
 
     if machines:
-        change(machines[0].cluster.store.root, list(names), plan_cluster, **rules)
+        execute(machines[0].cluster.store.root, list(names), plan_cluster, **rules)
 
 
 def start(
@@ -69,16 +69,16 @@ def start(
         MachineError: some machines did not start. The others are running.
     """
 
-    def plan(visit: Visit, names: list[str]) -> list[Step]:
-        power_on = partial(start_locked, names, visit.cluster, progress, subscribers)
+    def plan(execution: Execution, names: list[str]) -> list[Step]:
+        power_on = partial(start_locked, names, execution.cluster, progress, subscribers)
         return [
-            *(_stopping(visit, names, kill=False) if stop_first else ()),
-            Step(f"start {', '.join(names)}", power_on),
-            Step("unpin the services that run with their data again", partial(unpin, visit)),
+            *(_stopping(execution, names, kill=False) if stop_first else ()),
+            Step(f"start {', '.join(names)}", power_on, repairs=True),
+            Step("unpin the services that run with their data again", partial(unpin, execution)),
         ]
 
-    def unpin(visit: Visit) -> None:
-        with operation_on(visit.cluster, progress, subscribers) as operation:
+    def unpin(execution: Execution) -> None:
+        with operation_on(execution.cluster, progress, subscribers) as operation:
             outage.end(operation, SETTLE_TIMEOUT)
 
     _change(machines, plan, progress=progress)
@@ -120,27 +120,31 @@ def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Pr
     Raises:
         MachineError: some machines did not stop. The others are stopped.
     """
-    _change(machines, partial(_stopping, kill=kill), scope="machines", progress=progress)
+    _change(machines, partial(_stopping, kill=kill), progress=progress)
 
 
-def protection(visit: Visit, names: Sequence[str]) -> Step:
+def protection(execution: Execution, names: Sequence[str]) -> Step:
     """Return the step that precedes every stop of machines."""
-    pin = partial(outage.begin, visit.operation(Operation), visit.survey, names)
-    return Step("pin services without a home to their data", pin)
+    operation = Operation(execution.cluster, execution.sessions, partial(execution.progress, ""))
+    pin = partial(outage.begin, operation, execution.survey, names)
+    return Step("pin services without a home to their data", pin, reach=Reach.MACHINES)
 
 
-def _stopping(visit: Visit, names: list[str], *, kill: bool) -> list[Step]:
+def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step]:
     def power_off(name: str) -> None:
-        visit.cluster.driver.stop(visit.cluster.spec, name, kill=kill)
-        visit.progress(name, "killed" if kill else "stopped")
+        execution.cluster.driver.stop(execution.cluster.spec, name, kill=kill)
+        execution.progress(name, "killed" if kill else "stopped")
 
     def stop_all() -> None:
-        visit.sessions.close()
+        execution.sessions.close()
         raise_failures(on_each_machine(names, power_off), "could not be stopped")
 
-    effects = [*outage.waiting(visit.survey, names), *outage.losses(visit.survey, names)]
+    effects = [*outage.waiting(execution.survey, names), *outage.losses(execution.survey, names)]
     description = f"{'kill' if kill else 'stop'} {', '.join(names)}"
-    return [protection(visit, names), Step(description, stop_all, effects, terminal_only=True)]
+    return [
+        protection(execution, names),
+        Step(description, stop_all, effects, terminal_only=True, reach=Reach.MACHINES),
+    ]
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
@@ -167,15 +171,24 @@ def remove_all(
     is_destroyed = any(machine.driver != "static" for machine in machines)
     question = f"Remove {everyone}{' and all data on them' if is_destroyed else ''}?"
 
-    def plan(visit: Visit, names: list[str]) -> list[Step]:
+    def plan(execution: Execution, names: list[str]) -> list[Step]:
         def remove_each() -> None:
             for name in names:
-                _remove(visit.cluster, name, force=force, progress=progress)
+                _remove(execution.cluster, name, force=force, progress=progress)
 
-        effects = _plan_removal(visit.cluster, names, force=force)
-        return [Step(f"remove {', '.join(names)}", remove_each, effects, question=question)]
+        effects = _plan_removal(execution.cluster, names, force=force)
+        effects += [Effect("delete", "machine", name) for name in names]
+        return [
+            Step(
+                f"remove {', '.join(names)}",
+                remove_each,
+                effects,
+                question=question,
+                reach=Reach.MACHINES,
+            )
+        ]
 
-    _change(machines, plan, scope="machines", destroys=True, consent=consent)
+    _change(machines, plan, consent=consent)
 
 
 def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> list[Effect]:
@@ -243,18 +256,25 @@ def regenerate(
         MachineError: a certificate could not be installed.
     """
 
-    def issue(visit: Visit, names: list[str]) -> None:
-        issued = docker_tls.ensure(visit.cluster, renew=names, renew_client=client)
+    def issue(execution: Execution, names: list[str]) -> None:
+        issued = docker_tls.ensure(execution.cluster, renew=names, renew_client=client)
         for name in issued.servers:
             progress(name, "new certificate")
         if issued.client:
-            progress("", f"cluster {visit.cluster.name}: new client certificate")
-        configure(visit.operation(Operation), "tls", issued.servers)
+            progress("", f"cluster {execution.cluster.name}: new client certificate")
+        configure(execution.operation(Operation), "tls", issued.servers)
 
-    def plan(visit: Visit, names: list[str]) -> list[Step]:
-        affected = visit.cluster.endpoints if client else names
+    def plan(execution: Execution, names: list[str]) -> list[Step]:
+        affected = execution.cluster.endpoints if client else names
         text = f"certificates and restart Docker on {', '.join(affected)}"
-        return [Step(f"replace {text}", partial(issue, visit, names), question=f"Replace {text}?")]
+        return [
+            Step(
+                f"replace {text}",
+                partial(issue, execution, names),
+                question=f"Replace {text}?",
+                repairs=True,
+            )
+        ]
 
     consent = consent or Consent(yes=True)
     _change(machines, plan, consent=consent, progress=progress, subscribers=subscribers)
@@ -268,9 +288,15 @@ def upgrade(
 ) -> None:
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
 
-    def plan(visit: Visit, names: list[str]) -> list[Step]:
-        run = partial(upgrade_machines, visit.operation(Operation), names)
-        return [Step(f"upgrade and restart Docker on {', '.join(names)}, if it is outdated", run)]
+    def plan(execution: Execution, names: list[str]) -> list[Step]:
+        run = partial(upgrade_machines, execution.operation(Operation), names)
+        return [
+            Step(
+                f"upgrade and restart Docker on {', '.join(names)}, if it is outdated",
+                run,
+                repairs=True,
+            )
+        ]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 
@@ -283,11 +309,15 @@ def provision(
 ) -> None:
     """Install and configure Docker as declared. Raises MachineError."""
 
-    def plan(visit: Visit, names: list[str]) -> list[Step]:
-        run = partial(configure, visit.operation(Operation), "docker", names)
+    def plan(execution: Execution, names: list[str]) -> list[Step]:
+        run = partial(configure, execution.operation(Operation), "docker", names)
         return [
-            Step("issue missing certificates", partial(docker_tls.ensure, visit.cluster)),
-            Step(f"configure Docker on {', '.join(names)}, and restart it if needed", run),
+            Step("issue missing certificates", partial(docker_tls.ensure, execution.cluster)),
+            Step(
+                f"configure Docker on {', '.join(names)}, and restart it if needed",
+                run,
+                repairs=True,
+            ),
         ]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)

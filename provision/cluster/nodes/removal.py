@@ -19,6 +19,7 @@ from provision.cluster.inventories.roles import refuse_succession
 from provision.cluster.nodes.roles import ClusterState, cluster_state, demote, promote
 from provision.cluster.operation import Operation
 from provision.cluster.survey import effects
+from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import departure as swarm_departure
@@ -123,7 +124,8 @@ def removal_steps(
             f"release the server {node.name}" if is_server else f"destroy {node.name}",
             partial(_destroy, operation, node),
             [effect for effect in losses if (effect.kind, effect.name) not in moved]
-            + saved_volumes.of_removal(cluster.store, names),
+            + saved_volumes.of_removal(cluster.store, names)
+            + [Effect("delete", "node", node.name)],
             question=f"Remove {node.name} from the cluster? The server keeps its software and its "
             "volumes."
             if is_server

@@ -20,7 +20,7 @@ from provision.cluster.consul import rotate as consul_rotation
 from provision.cluster.credentials import docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.comeback import interrupted
@@ -79,10 +79,11 @@ def grant(
             findings = nodes_refusing(cluster, new_grant) or access.unfinished_restarts()
         return AccessChange(cluster, new_grant, findings)
 
-    def plan(visit: Visit) -> list[Step]:
-        return [Step(f"give {person} access to all nodes", partial(run, visit.cluster))]
+    def plan(execution: Execution) -> list[Step]:
+        execution.cluster.require_machines()
+        return [Step(f"give {person} access to all nodes", partial(run, execution.cluster))]
 
-    result: AccessChange = change(workspace, name, plan, prepare=Cluster.require_machines)
+    result: AccessChange = execute(workspace, name, plan)
     return result
 
 
@@ -125,12 +126,12 @@ def revoke(
             grants.forget(revoked_grant)
         return AccessChange(cluster, revoked_grant, findings)
 
-    def plan(visit: Visit) -> list[Step]:
+    def plan(execution: Execution) -> list[Step]:
         secrets = "the join tokens and Consul's secrets" if rotate else "the join tokens"
         text = f"revoke the access of {person}, restart Docker on each node, and replace {secrets}"
-        return [Step(text, partial(run, visit.cluster, Grants(visit.store).find(person)))]
+        return [Step(text, partial(run, execution.cluster, Grants(execution.store).find(person)))]
 
-    result: AccessChange = change(workspace, name, plan)
+    result: AccessChange = execute(workspace, name, plan)
     return result
 
 

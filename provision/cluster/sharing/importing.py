@@ -13,12 +13,13 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from provision.cluster.act.steps import Step
+from provision.cluster import journal
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode, with_each_node
 from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import origin as origins
@@ -87,13 +88,19 @@ def import_cluster(
     if ssh_key is not None and not ssh_key.is_file():
         raise UsageError(f"the private key {ssh_key} does not exist")
 
-    def plan(visit: Visit) -> list[Step]:
-        visit.cleanup.enter_context(linked(visit.store))
-        _refuse_overwrite(visit.store, bundle, take_over=take_over)
+    def plan(execution: Execution) -> list[Step]:
+        execution.cleanup.enter_context(linked(execution.store))
+        _refuse_overwrite(execution.store, bundle, take_over=take_over)
         verb, run = ("take over", _take_over) if take_over else ("import", _import_as_guest)
-        return [Step(f"{verb} cluster {name}", partial(run, visit.store, bundle, ssh_key))]
+        return [
+            Step(
+                f"{verb} cluster {name}",
+                partial(run, execution.store, bundle, ssh_key),
+                reach=Reach.WORKSPACE,
+            )
+        ]
 
-    imported: Imported = change(workspace, name, plan, scope="files")
+    imported: Imported = execute(workspace, name, plan)
     return imported
 
 
@@ -127,7 +134,7 @@ def _take_over(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imp
     grants = Grants(store)
     grants.write_variables()
     store.take_over()
-    store.reclaiming.unlink(missing_ok=True)
+    journal.RECLAIM.clear(store)
     store.imported.unlink(missing_ok=True)
     people = [grant.name for grant in grants.all() if not grant.revoked]
     return dataclasses.replace(imported, people=people)

@@ -14,12 +14,12 @@ from typing import Any
 
 from provision.access.swarm import Member, members
 from provision.access.view import NoAnswer
-from provision.cluster import ownership
-from provision.cluster.act.steps import Step
+from provision.cluster import journal, ownership
+from provision.cluster.act.steps import Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
-from provision.cluster.gate.passage import Visit, change
+from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import (
     FIRST_NAMED_INDEX,
     Declaration,
@@ -79,11 +79,11 @@ def reclaim(
     """
     project = project or ProjectFile()
 
-    def plan(visit: Visit) -> list[Step]:
-        visit.cleanup.enter_context(linked(visit.store))
-        cluster, identity = _find(visit.store, servers, driver_options or {}, project)
+    def plan(execution: Execution) -> list[Step]:
+        execution.cleanup.enter_context(linked(execution.store))
+        cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        return [_step(cluster, partial(run, cluster, identity, visit.sessions))]
+        return [_step(cluster, partial(run, cluster, identity, execution.sessions))]
 
     def run(cluster: Cluster, identity: str, sessions: SessionPool) -> Cluster:
         store = cluster.store
@@ -111,7 +111,7 @@ def reclaim(
             cluster.endpoints[server.name] = endpoint
             StaticDriver().remember(cluster.spec, server.name, server.index, endpoint)
 
-        store.write_file(store.reclaiming, "")
+        journal.RECLAIM.write(store)
         if not identity and (known := [mark.identity for mark in marks.values() if mark.identity]):
             store.write_file(store.identity_file, f"{known[0]}\n")
         store.take_over(after=max(mark.taken_over for mark in marks.values()))
@@ -126,12 +126,10 @@ def reclaim(
             consul_secrets.regain(ConsulOperation(cluster, sessions, report, subscribers), agents)
         consul_tls.ensure(cluster)
         _regain_docker(SwarmOperation(cluster, sessions, report, subscribers), survey)
-        store.reclaiming.unlink()
+        journal.RECLAIM.clear(store)
         return cluster
 
-    reclaimed: Cluster = change(
-        workspace, name, plan, scope="state", destroys=True, consent=consent
-    )
+    reclaimed: Cluster = execute(workspace, name, plan, consent=consent)
     return reclaimed
 
 
@@ -205,13 +203,14 @@ def _step(cluster: Cluster, run: Callable[[], Cluster]) -> Step:
     effects = [
         Effect("keep", "all", "services, volumes and Consul keys", names),
         Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
+        Effect("replace", "all", "certificates"),
         Effect("stop", "the", "access of other workspaces, exports and grants"),
     ]
     question = (
         "Settings that are not in provision.yaml return to their defaults. Manage cluster "
         f"'{cluster.name}' from this workspace?"
     )
-    return Step(f"reclaim {names}", run, effects, question=question)
+    return Step(f"reclaim {names}", run, effects, question=question, reach=Reach.OWNERSHIP)
 
 
 def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:

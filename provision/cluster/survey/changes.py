@@ -37,7 +37,7 @@ class Effect:
     """What a command does to something on a node.
 
     Parameters:
-        verb: ``stop``, ``restart``, ``move``, ``delete`` or ``keep``.
+        verb: ``stop``, ``restart``, ``move``, ``delete``, ``replace`` or ``keep``.
         kind: such as ``volume``, ``folder``, ``container``, ``service`` or ``machine``.
         node: "" for something that belongs to the whole cluster.
         loses_data: whether data that a service or container uses is lost, or may be.
@@ -51,6 +51,10 @@ class Effect:
     loses_data: bool = False
 
     @property
+    def destroys(self) -> bool:
+        return self.verb in ("delete", "replace")
+
+    @property
     def subject(self) -> str:
         """Return a phrase such as "volume shop_data on n4 (used by service shop_db)"."""
         place = f" on {self.node}" if self.node else ""
@@ -61,4 +65,4 @@ class Effect:
         return f"will {_FUTURE.get(self.verb, self.verb)}: {self.subject}"
 
 
-_FUTURE = {"delete": "be deleted", "keep": "be kept"}
+_FUTURE = {"delete": "be deleted", "replace": "be replaced", "keep": "be kept"}

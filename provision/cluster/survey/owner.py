@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from provision.cluster import journal
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
@@ -163,7 +164,7 @@ def refuse_lost_secrets(cluster: Cluster) -> None:
         UsageError: the secrets are lost, or `cluster reclaim` has not finished replacing them.
     """
     store = cluster.store
-    if store.reclaiming.exists():
+    if journal.RECLAIM.exists(store):
         raise UsageError(
             f"cluster '{cluster.name}' is only partly reclaimed; nothing was changed",
             hint="run `provision cluster reclaim` to continue",

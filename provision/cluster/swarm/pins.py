@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Collection, Mapping
-from pathlib import Path
 from typing import Any
 
 from provision.access.swarm import answering_manager, members, tasks
@@ -19,6 +18,7 @@ from provision.access.task_history import was_stopped
 from provision.access.view import NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.agent.engine_api import segment
+from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -45,7 +45,7 @@ def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, in
     """
     if not homes:
         return
-    operation.cluster.store.write_file(_marker(operation), "")
+    journal.PINS.write(operation.cluster.store)
     hosts = _hosts(operation, manager)
     for service, counts in homes.items():
         _update(operation, manager, service, counts, hosts)
@@ -53,7 +53,7 @@ def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, in
 
 def exist(operation: Operation) -> bool:
     """Return whether a service may be pinned."""
-    return _marker(operation).exists()
+    return journal.PINS.exists(operation.cluster.store)
 
 
 def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[str] = ()) -> None:
@@ -85,7 +85,7 @@ def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[
                 operation.progress(_arrival(name, homes, running))
                 del waiting[name]
         if not waiting:
-            _marker(operation).unlink()
+            journal.PINS.clear(operation.cluster.store)
             return
     for name, row in waiting.items():
         nodes = ", ".join(_record(row["Spec"])["homes"])
@@ -142,11 +142,6 @@ def _hosts(operation: Operation, manager: Node) -> set[str]:
 def _record(spec: Mapping[str, Any]) -> dict[str, Any]:
     record: dict[str, Any] = json.loads(spec["Labels"][LABEL])
     return record
-
-
-def _marker(operation: Operation) -> Path:
-    """Return the file that exists while a service may be pinned."""
-    return operation.cluster.store.directory / "pinned"
 
 
 def _update(

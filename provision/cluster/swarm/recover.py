@@ -5,7 +5,6 @@ https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
@@ -18,6 +17,7 @@ from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.agent.docker.service_state import by_replica, is_job
 from provision.agent.engine_api import Engine
+from provision.cluster import journal
 from provision.cluster.operation import Operation, SwarmOperation
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.swarm import backup, hold, returning
@@ -37,9 +37,6 @@ from provision.machines.store import ClusterStore
 from provision.terminal import clean
 from provision.verify.checks.programs import FATAL_UPDATE, ask, trouble
 from provision.waiting import attempts
-
-RECORD = "recovering.json"
-"""The file in the cluster's directory that describes an unfinished recovery."""
 
 STEP_DOWN_TIMEOUT = 30.0
 """Seconds to wait for a leader without a majority to step down. Raft checks this every 10 s."""
@@ -150,19 +147,15 @@ def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
     return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost, bool(begun))
 
 
-def _record(operation: Operation) -> Path:
-    return operation.cluster.store.directory / RECORD
-
-
 def forget(operation: Operation) -> None:
     """Note that no recovery is unfinished."""
-    _record(operation).unlink(missing_ok=True)
+    journal.RECOVERY.clear(operation.cluster.store)
 
 
 def unfinished(store: ClusterStore, view: ClusterView) -> Node | None:
     """Return the node that an interrupted recovery has made the only manager."""
-    with suppress(FileNotFoundError, NoAnswer):
-        name = json.loads((store.directory / RECORD).read_bytes())["node"]
+    with suppress(NoAnswer):
+        name = journal.RECOVERY.read(store).get("node")
         for node in (node for node in view.managers if node.name == name):
             if [entry.name for entry in members(view, node) if entry.manager] == [name]:
                 return node
@@ -180,7 +173,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
     """
     node = loss.kept.node
     if loss.is_begun:
-        record = json.loads(_record(operation).read_bytes())
+        record = journal.RECOVERY.read(operation.cluster.store)
         file, moment = Path(record["backup"]), datetime.fromisoformat(record["time"])
     else:
         file, moment = backup.new_file(operation.cluster), datetime.now(UTC)
@@ -191,7 +184,7 @@ def recover(operation: SwarmOperation, loss: Loss) -> Path:
         containers = survey.nodes[node.name].containers if node.name in survey.nodes else ()
         record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
         record["tasks"] = [c.task for c in containers if c.task and c.is_running]
-        operation.cluster.store.write_file(_record(operation), json.dumps(record))
+        journal.RECOVERY.write(operation.cluster.store, record)
         force_new_cluster(operation, node)
     operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
     pin_to_data(operation, node, survey, moment)

@@ -5,7 +5,6 @@ A journal is written first, so that ``resume`` also works after an interruption.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any
@@ -14,12 +13,10 @@ from provision.access.homes import Homes, constraints, on_node, replicas
 from provision.access.view import NoAnswer
 from provision.agent.docker.service_state import is_job
 from provision.agent.engine_api import segment
+from provision.cluster.journal import REMOUNT
 from provision.cluster.operation import Operation
 from provision.cluster.swarm.homes import replace_tasks, update
 from provision.terminal import clean
-
-JOURNAL = "remounting.json"
-"""The file in the cluster's directory. docs/reference/formats.md describes it."""
 
 _RESTART_TIMEOUT = 120
 
@@ -48,7 +45,7 @@ def note_users(operation: Operation, node: str, sources: Sequence[str]) -> None:
 
 def resume(operation: Operation, homes: Homes) -> None:
     """Undo ``stop``, and replace the noted containers. Raises NoAnswer if the manager fails."""
-    journal, engine = _read(operation), homes.engine
+    journal, engine = REMOUNT.read(operation.cluster.store), homes.engine
     changes = {s: partial(_scaled, old=0, new=n) for s, n in journal.get("replicas", {}).items()}
     changes |= {
         s: partial(constrained, removed=t) for s, t in journal.get("constraints", {}).items()
@@ -74,7 +71,7 @@ def resume(operation: Operation, homes: Homes) -> None:
                     own.post(f"/containers/{segment(identity)}/restart")
             except NoAnswer as error:
                 operation.progress(clean(f"warning: {error}; it may still see the previous files"))
-    (operation.cluster.store.directory / JOURNAL).unlink(missing_ok=True)
+    REMOUNT.clear(operation.cluster.store)
 
 
 def constrained(
@@ -91,13 +88,8 @@ def _scaled(spec: dict[str, Any], old: int, new: int) -> dict[str, Any]:
     return {**spec, "Mode": {"Replicated": {"Replicas": new}}} if replicas(spec) == old else spec
 
 
-def _read(operation: Operation) -> dict[str, Any]:
-    file = operation.cluster.store.directory / JOURNAL
-    return json.loads(file.read_bytes()) if file.exists() else {}
-
-
 def _add(operation: Operation, key: str, entries: dict[str, Any]) -> None:
     if entries:
-        store, journal = operation.cluster.store, _read(operation)
+        store, journal = operation.cluster.store, REMOUNT.read(operation.cluster.store)
         journal[key] = entries | journal.get(key, {})
-        store.write_file(store.directory / JOURNAL, json.dumps(journal))
+        REMOUNT.write(store, journal)

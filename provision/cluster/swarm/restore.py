@@ -13,13 +13,13 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from pathlib import Path
 
 from provision import hostport
 from provision.access.homes import Homes, replicas
 from provision.access.swarm import members, swarm_of
 from provision.access.view import NoAnswer, Node
 from provision.agent.engine_api import segment
+from provision.cluster import journal
 from provision.cluster.operation import SwarmOperation
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
@@ -122,7 +122,7 @@ def restore(
     node, about = plan.node, plan.about
     forget(operation)
     if not plan.is_copied:
-        operation.cluster.store.write_file(_marker_file(operation), _digest(content))
+        journal.RESTORE.write(operation.cluster.store, _digest(content))
         copy_to(operation, node, content)
         operation.progress(f"{node.name}: copied the swarm's state")
     if not has_leader(operation, node):
@@ -155,7 +155,7 @@ def restore(
     returning.reschedule(homes.engine, [n for n, spec in homes.specs.items() if replicas(spec)])
     on_members()
     pins.release(operation)
-    _marker_file(operation).unlink(missing_ok=True)
+    journal.RESTORE.clear(operation.cluster.store)
 
 
 def _return_labels(operation: SwarmOperation, manager: Node, about: About) -> None:
@@ -180,21 +180,13 @@ def _forget_restart(operation: SwarmOperation, manager: Node) -> None:
             hold.change(operation, manager, entry.id, labels_to_remove=labels)
 
 
-def _marker_file(operation: SwarmOperation) -> Path:
-    """Return the file that identifies the current restore, so that the next run can continue."""
-    return operation.cluster.store.directory / "restoring"
-
-
 def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()
 
 
 def _is_copied(operation: SwarmOperation, content: bytes, about: About, node: Node) -> bool:
     """Return whether an interrupted restore has already copied this backup to a node."""
-    try:
-        if _marker_file(operation).read_text(encoding="ascii").strip() != _digest(content):
-            return False
-    except FileNotFoundError:
+    if journal.RESTORE.read(operation.cluster.store).strip() != _digest(content):
         return False
     identity = read_identity(operation, node)
     return identity is not None and (identity.swarm, identity.node) == (about.swarm, about.node)

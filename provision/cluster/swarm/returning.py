@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
 from provision.access.homes import (
     Home,
@@ -23,6 +21,7 @@ from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import NoAnswer
 from provision.agent.docker.service_state import assess, by_replica
 from provision.agent.engine_api import Engine, segment
+from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.cluster.survey.answers import meets
 from provision.cluster.swarm import remounts
@@ -31,13 +30,6 @@ from provision.terminal import clean
 from provision.waiting import attempts
 
 _SCHEDULE_TIMEOUT = 5.0
-
-LABELS = "returning-labels.json"
-"""The file in the cluster's directory with the labels of nodes that have yet to join again."""
-
-MOVING = "moving.json"
-"""The file that exists while services are stopped for their data. It lists their new homes as soon
-as the data is complete there."""
 
 
 def own_labels(labels: Mapping[str, str]) -> dict[str, str]:
@@ -49,9 +41,7 @@ def save_labels(operation: Operation, labels: Mapping[str, Mapping[str, str]]) -
     """Keep the labels of nodes for ``welcome``. Those that an interrupted run has kept win."""
     if labels:
         store = operation.cluster.store
-        store.write_file(
-            store.directory / LABELS, json.dumps({**labels, **(_read(operation, LABELS) or {})})
-        )
+        journal.LABELS.write(store, {**labels, **journal.LABELS.read(store)})
 
 
 def remember_labels(operation: Operation, leaving: Collection[str] = ()) -> None:
@@ -72,13 +62,13 @@ def remember_labels(operation: Operation, leaving: Collection[str] = ()) -> None
 def welcome(operation: Operation) -> None:
     """Label the nodes after they have joined, and name the services that still wait."""
     declaration = operation.cluster.declaration
-    for name, labels in (_read(operation, LABELS) or {}).items():
+    for name, labels in journal.LABELS.read(operation.cluster.store).items():
         if labels and (identity := _identity(operation, name)):
             homes = Homes.read(operation.view)
             keys = labels.keys() - declaration.node(name).labels.keys()
             safe = {key: labels[key] for key in keys if not _misleads(operation, homes, name, key)}
             set_labels(homes.engine, identity, safe)
-    (operation.cluster.store.directory / LABELS).unlink(missing_ok=True)
+    journal.LABELS.clear(operation.cluster.store)
     label_homes(operation)
     warn_of_waiting(operation)
 
@@ -102,7 +92,7 @@ def _misleads(operation: Operation, homes: Homes, node: str, key: str) -> bool:
 def label_homes(operation: Operation) -> None:
     """Make the labels of the nodes that answer agree with the data that they have."""
     view = operation.view
-    for fields in _read(operation, MOVING) or ():
+    for fields in journal.MOVE.read(operation.cluster.store):
         record(Homes.read(view), Home(**fields))
     homes = Homes.read(view)
     copies = find_copies(view, {source for home in homes.records.values() for source in home.data})
@@ -127,7 +117,7 @@ def label_homes(operation: Operation) -> None:
                 ready += [name] if replicas(spec) == 1 else []
     remounts.resume(operation, homes)
     reschedule(homes.engine, ready)
-    (operation.cluster.store.directory / MOVING).unlink(missing_ok=True)
+    journal.MOVE.clear(operation.cluster.store)
 
 
 def _revive(homes: Homes, service: str) -> None:
@@ -185,8 +175,3 @@ def _identity(operation: Operation, name: str) -> str:
         with suppress(NoAnswer):
             return str(swarm_of(operation.view, operation.cluster.node(name)).get("NodeID") or "")
     return ""
-
-
-def _read(operation: Operation, name: str) -> Any:
-    file = operation.cluster.store.directory / name
-    return json.loads(file.read_bytes()) if file.exists() else None

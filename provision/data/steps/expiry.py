@@ -8,6 +8,7 @@ from functools import cache
 from itertools import takewhile
 
 from provision.cluster.act.steps import Action
+from provision.cluster.survey.changes import Effect
 from provision.data import contents, observe
 from provision.data.contents import Backup, Entry, tagged
 from provision.data.inventory.retention import Key, keys_of, last_holders, unprotected
@@ -31,6 +32,9 @@ class Expire(Action[BackupRun]):
     def describe(self) -> str:
         rules = " ".join(f"--keep-{period}={count}" for period, count in self.keep.items())
         return f"delete old backups: {rules}"
+
+    def effects(self) -> list[Effect]:
+        return [Effect("delete", "backups", "that no --keep option keeps")]
 
     def run(self, backup: BackupRun) -> None:
         if backup.failures:  # An old backup may be the last one with the missing data.

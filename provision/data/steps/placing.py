@@ -6,7 +6,6 @@ their old homes until ``SetHomes`` has recorded the new ones.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from functools import partial
@@ -14,6 +13,7 @@ from functools import partial
 from provision.access.homes import Home, Homes, constraint, label, on_node
 from provision.access.swarm import answering_manager
 from provision.agent.engine_api import Engine
+from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.data import archives
 from provision.cluster.operation import Operation
@@ -163,7 +163,7 @@ class Stop(Action[Operation]):
 
     def run(self, operation: Operation) -> None:
         homes, cluster = Homes.read(operation.view), operation.cluster
-        cluster.store.write_file(cluster.store.directory / returning.MOVING, "[]")
+        journal.MOVE.write(cluster.store, [])
         for service in self.homes:
             for _, row in homes.labeled(service):
                 set_labels(homes.engine, row["ID"], {label(service): None})
@@ -230,7 +230,7 @@ class SetHomes(Action[Operation]):
             marked(view, h.service, h.node, {s: self.labels.get(s, {}) for s in h.data})
             for h in self.homes
         ]
-        store.write_file(store.directory / returning.MOVING, json.dumps(list(map(asdict, homes))))
+        journal.MOVE.write(store, list(map(asdict, homes)))
         for node, sources in self.outdated.items():
             on_node(view, operation.cluster.node(node), "unmark", sources)
 

@@ -8,8 +8,8 @@ import click
 import pytest
 
 from provision.cli.app import cli, run
-from provision.cluster.act.steps import Step, carry_out
-from provision.cluster.gate import caller, passage, unfinished
+from provision.cluster.act.steps import Reach, Step, carry_out
+from provision.cluster.gate import caller, executor, unfinished
 from provision.cluster.sharing.exporting import export
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
@@ -38,9 +38,7 @@ ARGUMENTS = {
     "node label": "1 disk=ssd",
     "swarm restore": "export",
 }
-DESTROYING = """down, node remove, node replace, machine rm, deploy rm, service rm, recover swarm,
-recover consul, recover manager, swarm restore, consul restore, cluster restore, cluster home,
-deploy prune"""
+DESTROYING = "down, node remove, node replace, machine rm, deploy rm, service rm"
 
 
 def walk(group, path=()):
@@ -97,8 +95,10 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     if name == "cluster import":
         Path("export").write_text(export(store.root, store.name, "only for these tests").text)
     before = files(store)
-    monkeypatch.setattr(passage, "_lock", stop)
-    for options in ([], ["--check"]):
+    monkeypatch.setattr(executor, "Execution", stop)
+    monkeypatch.setattr("provision.cli.operation.open_cluster", stop)
+    monkeypatch.setattr("provision.stacks.commands.execute", stop)
+    for options in ([],) if name == "swarm upgrade" else ([], ["--check"]):  # It only reads.
         with pytest.raises(Reached):
             run([*line(name), *options])
     assert files(store) == before
@@ -115,13 +115,14 @@ def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):
     events = []
 
     def change(plan):
-        return passage.change(store.root, store.name, plan, scope="state")
+        return executor.execute(store.root, store.name, plan)
 
     def plan(visit):
         return [
             Step(
                 "nest",
                 lambda: change(lambda inner: events.append(inner.store is visit.store) or []),
+                reach=Reach.WORKSPACE,
             )
         ]
 

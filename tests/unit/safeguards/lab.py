@@ -22,6 +22,7 @@ from collections import defaultdict
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import parse_qsl, unquote, urlsplit
@@ -29,7 +30,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 import pytest
 
 from provision.access.view import Finding
-from provision.agent import data, data_packing, data_staging, restart
+from provision.agent import data, data_packing, data_staging, probe, restart
 from provision.agent.engine_api import Engine, EngineError, query_string
 from provision.agent.modules import docker_node
 from provision.agent.survey import engine as engine_survey
@@ -47,6 +48,9 @@ from tests.unit.safeguards.machines import Driver, digest_of
 from tests.unit.safeguards.swarm import Swarm, refusal
 
 DB = {"image": "db:1", "volumes": ["data:/data"]}
+
+_REAL_MODULES = ("data", "data_staging", "restart", "swarm_lock")
+"""The modules of the agent that are confined to the simulation, so that their real code can run."""
 
 _UNRELATED = """survey.system.refuse survey.system.changes survey.network.refuse
 survey.network_check.preflight survey.preflight.warn survey.versions.prepare survey.versions.finish
@@ -289,6 +293,8 @@ class Lab:
             "transport.pool.SessionPool.get": lambda pool, target, become=None: SimpleNamespace(
                 call=partial(self._call, self._reach(target.name))
             ),
+            "transport.pool.SessionPool.has_reached": lambda pool, name: name in self.machines,
+            "cluster.gate.lock.RENEWAL": 3600,
             "cluster.connections.node_ssh.stream": self._stream,
             "cluster.connections.node_ssh.start": lambda *_, **__: pytest.fail("ssh was started"),
             "cluster.connections.engines._over_tls": lambda cluster, node: Engine(
@@ -305,7 +311,7 @@ class Lab:
             "stacks.observe.lacking_features": lambda *_: {},
             "agent.engine_api.Engine.fetch": fetch,
             "agent.engine_api.Engine.open": no_stream,
-            "agent.survey.engine._is_running": lambda: True,
+            "agent.survey.engine.is_running": lambda: True,
             "agent.restart.RECORD": None,
             "agent.data.FOLDER_MARKS": None,
             "agent.data._engine": engine_request,
@@ -374,6 +380,8 @@ class Lab:
             try:
                 return Reply(self._module(machine, request.module, request.args))
             except EngineError as error:
+                if request.module == "probe":
+                    return Reply({"failed": True, "msg": error.reason})
                 return Reply({"status": error.status, "content": error.reason})
             except (MachineError, OSError) as error:
                 return Reply({"failed": True, "msg": str(error)})
@@ -410,10 +418,8 @@ class Lab:
             case "probe", {"function": "data", "arguments": ["rename_volume", [old, new, labels]]}:
                 with machine.following(old, new):
                     return {"answer": data.rename_volume(old, new, labels)}
-            case "probe", {"function": "data" | "restart" as name, "arguments": [step, arguments]}:
-                return {
-                    "answer": (data_staging if name == "data" else restart).STEPS[step](*arguments)
-                }
+            case "probe", {"function": name, "arguments": arguments}:
+                return {"answer": self._probe(machine, name, json.loads(json.dumps(arguments)))}
             case "shell" | "command", _:
                 ended = machine.shell(
                     args.get("cmd") or shlex.join(args["argv"]), args.get("stdin", "").encode()
@@ -437,6 +443,17 @@ class Lab:
                 raise MachineError(f"{module} is not simulated")
         self.sleep(0)
         return result
+
+    def _probe(self, machine, name, arguments):
+        """Run a call of the agent. ``agent_MODULE.py`` beside this file simulates a module."""
+        module, function, values = arguments if name == "call" else (name, None, None)
+        with suppress(ModuleNotFoundError):
+            stand_ins = import_module(f"tests.unit.safeguards.agent_{module.replace('.', '_')}")
+            if hasattr(stand_ins, function or "-"):
+                return getattr(stand_ins, function)(self, machine, *values)
+        if module not in _REAL_MODULES:
+            raise MachineError(f"{module} is not simulated")
+        return probe.PROBES[name](*arguments)
 
     def _stream(self, cluster, node, remote, *, root=False, stdin=None, stdout=None, count=None):
         content = stdin.read() if hasattr(stdin, "read") else stdin or b""

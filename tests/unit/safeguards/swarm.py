@@ -78,6 +78,7 @@ class Swarm:
                 raise refusal(500, "update out of sequence")
             row.update(PreviousSpec=row["Spec"], Spec=body, Version={"Index": query["version"] + 1})
             row.pop("UpdateStatus", None)
+            row["UpdatedAt"] = datetime.now(UTC).isoformat(timespec="microseconds")
         return row
 
     def _matches(self, row, key, values):
@@ -88,7 +89,9 @@ class Swarm:
             return any(
                 (self.find("services", v) or {}).get("ID") == row["ServiceID"] for v in values
             )
-        field = {"id": "ID", "name": "Name", "node": "NodeID", "desired-state": "DesiredState"}[key]
+        if key == "name":
+            return row["Spec"].get("Name", "").startswith(tuple(values))
+        field = {"id": "ID", "node": "NodeID", "desired-state": "DesiredState"}[key]
         return (row["Spec"] | row).get(field) in values
 
     def schedule(self):

@@ -137,7 +137,7 @@ def test_a_backup_of_the_swarm_stops_nothing_and_needs_no_spare_manager(unformed
     lab.create_service("plain", "files")
     lab.run("swarm backup file")
     assert (lab.place("plain"), lab.starts) == (2, ["plain"])
-    write, pause, resume = lab.seen("POST|docker_node|ran systemctl")
+    write, pause, resume = lab.seen("POST /(?!configs)|docker_node|ran systemctl")
     assert write == f"lab-node-2 POST /nodes/{lab[2].node_id}/update"
     assert (pause[-4:], resume[-4:]) == ("STOP", "CONT")
 

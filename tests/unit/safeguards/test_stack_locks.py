@@ -8,16 +8,16 @@ from contextlib import suppress
 import pytest
 
 from provision.agent.engine_api import Engine
-from provision.stacks import stack_lock
+from provision.cluster.gate import lock as stack_lock
+from provision.cluster.gate.lock import RENEWAL
 
 WEB = {"image": "web:1"}
 NO_PROCESS = "99999999"
 
 
 @pytest.fixture
-def lock(lab, monkeypatch):
+def lock(lab):
     """Return the config of a lock on stack shop, which only the test renews."""
-    monkeypatch.setattr(stack_lock, "RENEWAL", 3600)
     with stack_lock.locked(Engine(lab[1].name), "shop", print):
         yield next(iter(lab.swarm.rows["configs"].values()))
 
@@ -48,7 +48,7 @@ def test_an_abandoned_lock_is_taken_over(lab, lock, has_ended):
 
 
 def test_a_lock_is_renewed_and_released_even_after_an_error(lab, monkeypatch):
-    assert 3 * stack_lock.RENEWAL < stack_lock.EXPIRY
+    assert 3 * RENEWAL < stack_lock.EXPIRY
     monkeypatch.setattr(stack_lock, "RENEWAL", 0.001)
     renewals, threads = threading.Semaphore(0), set(threading.enumerate())
     with (
@@ -66,5 +66,5 @@ def test_a_lock_is_renewed_and_released_even_after_an_error(lab, monkeypatch):
 def test_a_command_that_has_lost_its_lock_leaves_the_new_one(lab):
     with stack_lock.locked(Engine(lab[1].name), "shop", print):
         _, old = lab.swarm.rows["configs"].popitem()
-        new = lab.swarm.add("configs", old["Spec"])
+        new = lab.swarm.add("configs", old["Spec"] | {"Labels": {"token": "another"}})
     assert list(lab.swarm.rows["configs"]) == [new["ID"]]
