@@ -1,0 +1,55 @@
+"""The kinds of step that most commands share: run a playbook, and wait for a healthy cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from provision.cluster.act.steps import Action
+from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
+from provision.cluster.survey.changes import Effect
+
+_OPERATIONS = {"cluster": Operation, "consul": ConsulOperation, "swarm": SwarmOperation}
+
+
+@dataclass(frozen=True, slots=True)
+class RunPlaybook(Action[Operation]):
+    """Run a shipped playbook that restarts no Engine.
+
+    Parameters:
+        purpose: the line in the plan, such as "give the agents their new tokens".
+        limit: names of nodes; empty for all.
+        expected: what the playbook stops, restarts or replaces.
+    """
+
+    playbook: str
+    purpose: str = ""
+    variables: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    limit: Sequence[str] = ()
+    expected: Sequence[Effect] = ()
+
+    def describe(self) -> str:
+        nodes = ", ".join(self.limit) or "all nodes"
+        return self.purpose or f"run the playbook {self.playbook} on {nodes}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, operation: Operation, /) -> None:
+        operation.play(self.playbook, self.variables, self.limit)
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitHealthy(Action[Operation]):
+    """Wait until the checks of the whole cluster or of one part pass."""
+
+    part: Literal["cluster", "consul", "swarm"] = "cluster"
+
+    disturbs = False
+
+    def describe(self) -> str:
+        return f"wait until {_OPERATIONS[self.part].subject} is healthy"
+
+    def run(self, operation: Operation, /) -> None:
+        _OPERATIONS[self.part](operation.cluster, operation.sessions, operation.progress).settle()
