@@ -6,8 +6,11 @@ Unlike Docker's client, these commands have a time limit, and send no update tha
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Mapping, Sequence
-from functools import partial, wraps
+import secrets
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import click
@@ -18,37 +21,76 @@ from provision.agent.docker.service import mode_of, with_digest
 from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
+from provision.cli import context
 from provision.cli.deploy import waiting_options
 from provision.cli.deprecated.alias import alias, find_service, manager
 from provision.cli.deprecated.update_options import apply_settings, setting_options
-from provision.cli.operation import change_services, gated
+from provision.cli.operation import change_services, gated, open_cluster
 from provision.cli.output import progress
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Action
 from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
 from provision.errors import TaskFailed, UsageError
 
 Spec = dict[str, Any]
 
 
-def _one_step(function: Callable[..., None]) -> Callable[..., None]:
-    """Take a whole command through the gate."""
+@contextmanager
+def _locked_manager() -> Iterator[Engine]:
+    """Connect to a manager, and keep commands that change nodes out."""
+    from provision.cluster.connections.engines import engine_errors
+    from provision.cluster.gate.lock import stack_locked
 
-    @wraps(function)
-    def run(**options: Any) -> None:
-        verb = function.__name__
-        effects = (
-            [Effect("delete", "service", name) for name in options["names"]] if verb == "rm" else []
-        )
-        step = Step(f"run `service {verb}`", partial(function, **options), effects)
-        change_services(click.get_current_context(), lambda cluster: [step])
+    ctx = click.get_current_context()
+    if context.settings(ctx).check:
+        with manager() as engine:
+            yield engine
+        return
+    # These commands may overlap each other, so each locks a name of its own.
+    lock = stack_locked(open_cluster(ctx), secrets.token_hex(8), partial(progress, ""))
+    with lock as (_, engine), engine_errors():
+        yield engine
 
-    return gated(run)
+
+def _execute(engine: Engine, actions: Sequence[Action[Engine]]) -> None:
+    steps = [action.bound(engine) for action in actions]
+    # Scripts read the output of these commands, so only a dry run prints the effects.
+    change_services(click.get_current_context(), lambda _: steps, consent=Consent())
+
+
+@dataclass(frozen=True)
+class _Change(Action[Engine]):
+    """Update a service, or remove it if ``change`` is None."""
+
+    service: Mapping[str, Any]
+    change: Callable[[Spec], Spec] | None
+    report: str = ""
+    query: Mapping[str, str] | None = None
+    headers: dict[str, str] | None = field(default=None, repr=False)
+
+    def describe(self) -> str:
+        return f"{'update' if self.change else 'remove'} service {self.service['Spec']['Name']}"
+
+    def effects(self) -> list[Effect]:
+        return [
+            Effect("change" if self.change else "delete", "service", self.service["Spec"]["Name"])
+        ]
+
+    def run(self, engine: Engine) -> None:
+        path, change = f"/services/{self.service['ID']}", self.change
+        if change is None:
+            engine.delete(path)
+        else:
+            query = {"registryAuthFrom": "spec", **(self.query or {})}
+            update_object(engine, path, lambda row: change(row["Spec"]), query, self.headers)
+        if self.report:
+            click.echo(self.report)
 
 
 @alias("provision service scale")
 @waiting_options
 @click.argument("counts", nargs=-1, required=True, metavar="SERVICE=N...")
-@_one_step
+@gated
 def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
     """Set the number of tasks of services, and wait until they run."""
     replicas = {}
@@ -57,7 +99,7 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
         if not name or not number.isdecimal():
             raise UsageError(f"'{text}' is not in the form SERVICE=N")
         replicas[name] = int(number)
-    with manager() as engine:
+    with _locked_manager() as engine:
         services = {name: find_service(engine, name) for name in replicas}
         for name, service in services.items():  # Refuse global services before anything changes.
             _with_replicas(replicas[name], service["Spec"])
@@ -67,11 +109,11 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
             if current == replicas[name]:
                 click.echo(f"{name}: {current} tasks already")
                 continue
-            _send(engine, service, partial(_with_replicas, replicas[name]))
-            click.echo(f"{name}: from {current} to {replicas[name]} tasks")
-            changed.append(service)
+            report = f"{name}: from {current} to {replicas[name]} tasks"
+            changed.append(_Change(service, partial(_with_replicas, replicas[name]), report))
+        _execute(engine, changed)
         if changed and not detach:
-            _wait(engine, changed, timeout)
+            _wait(engine, [change.service for change in changed], timeout)
 
 
 @alias("provision service update")
@@ -83,7 +125,7 @@ def scale(counts: tuple[str, ...], detach: bool, timeout: float) -> None:
 @click.option("--with-registry-auth", is_flag=True, help="Send registry credentials to nodes.")
 @waiting_options
 @click.argument("name", metavar="SERVICE")
-@_one_step
+@gated
 def update(
     name: str,
     replicas: int | None,
@@ -127,13 +169,13 @@ def update(
         image = spec["TaskTemplate"]["ContainerSpec"]["Image"]
         return login_header(image) if with_registry_auth else {}
 
-    with manager() as engine:
+    with _locked_manager() as engine:
         service = find_service(engine, name)
         spec = change(service["Spec"])
         if spec == service["Spec"]:
             click.echo(f"{name}: nothing to change")
             return
-        _send(engine, service, change, headers=credentials(spec))
+        _execute(engine, [_Change(service, change, headers=credentials(spec))])
         if not detach:
             _wait(engine, [service], timeout)
     click.echo(f"{name}: updated")
@@ -142,7 +184,7 @@ def update(
 @alias("provision service rollback")
 @waiting_options
 @click.argument("service")
-@_one_step
+@gated
 def rollback(service: str, detach: bool, timeout: float) -> None:
     """Undo the last update of a service."""
     _roll_back(service, detach=detach, timeout=timeout)
@@ -150,22 +192,20 @@ def rollback(service: str, detach: bool, timeout: float) -> None:
 
 @alias("provision service rm")
 @click.argument("names", nargs=-1, required=True, metavar="SERVICE...")
-@_one_step
+@gated
 def rm(names: tuple[str, ...]) -> None:
     """Remove services, if all of them exist."""
-    with manager() as engine:
-        ids = {find_service(engine, name)["ID"]: name for name in names}
-        for service_id, name in ids.items():
-            engine.delete(f"/services/{service_id}")
-            click.echo(f"{name}: removed")
+    with _locked_manager() as engine:
+        removals = [_Change(find_service(engine, name), None, f"{name}: removed") for name in names]
+        _execute(engine, list({removal.service["ID"]: removal for removal in removals}.values()))
 
 
 def _roll_back(name: str, *, detach: bool, timeout: float) -> None:
-    with manager() as engine:
+    with _locked_manager() as engine:
         service = find_service(engine, name)
         if not service.get("PreviousSpec"):
             raise UsageError(f"service {name} cannot be rolled back, because it was never updated")
-        _send(engine, service, dict, {"rollback": "previous"})
+        _execute(engine, [_Change(service, dict, query={"rollback": "previous"})])
         if not detach:
             _wait(engine, [service], timeout, rolling_back=True)
     click.echo(f"{name}: {'rolling back' if detach else 'rolled back'}")
@@ -186,22 +226,6 @@ def _with_replicas(count: int, spec: Spec) -> Spec:
             f"{spec['Name']}` to select its nodes",
         )
     return spec
-
-
-def _send(
-    engine: Engine,
-    service: Mapping[str, Any],
-    change: Callable[[Spec], Spec],
-    query: Mapping[str, str] | None = None,
-    headers: dict[str, str] | None = None,
-) -> None:
-    update_object(
-        engine,
-        f"/services/{service['ID']}",
-        lambda current: change(current["Spec"]),
-        {"registryAuthFrom": "spec", **(query or {})},
-        headers,
-    )
 
 
 def _wait(
