@@ -43,8 +43,6 @@ ISOLATED = "the copy reaches nothing outside it"
 RESTORED = "the cluster and its data are restored"
 HEALTHY = "the services are healthy"
 
-_RENAME = 'echo "$1" > /etc/hostname; hostname "$1"; echo "$2 $1" >> /etc/hosts'
-
 
 @dataclass(frozen=True, slots=True)
 class RestoreReport(Report):
@@ -250,7 +248,14 @@ class _Drill:
             names[old.name]: old.host_name or old.name for old in self._saved.declaration.nodes
         }
         for node in cluster.nodes:
-            operation.run(node, f"set -- {shlex.join([hosts[node.name], node.address])}; {_RENAME}")
+            name, run = (
+                hosts[node.name],
+                partial(operation.view.output, node, action="set its name"),
+            )
+            # Docker mounts these files, so they are written in place.
+            run("tee", "/etc/hostname", stdin=f"{name}\n")
+            run("tee", "-a", "/etc/hosts", stdin=f"{node.address} {name}\n")
+            run("hostname", "--", name)
         cluster.declaration = cluster.declaration.with_nodes(
             replace(node, host_name=hosts[node.name]) for node in cluster.declaration.nodes
         )
