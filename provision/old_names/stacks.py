@@ -18,11 +18,12 @@ from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.docker.task_ends import tasks_of
 from provision.agent.engine_api import Engine
 from provision.agent.modules.docker_stack import SPEC
+from provision.agent.swarm_lock import STEPS
 from provision.agent.task import ModuleFailed, ModuleTask
 from provision.cli.output import progress as show_progress
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
-from provision.cluster.gate import lock as stack_lock
+from provision.cluster.gate.lock import Lock
 from provision.cluster.images.names import is_version_of
 from provision.cluster.images.source import ImageSource
 from provision.compose.stack import Stack
@@ -53,11 +54,15 @@ class DeployOptions(request.DeployOptions):
     resolve_image: str = "never"
 
 
+def _lock(engine: Engine, stack: str, progress: Progress) -> Lock:
+    return Lock(lambda step, *arguments: STEPS[step](engine, *arguments), stack, progress)
+
+
 @contextmanager
 def locked(engine: Engine, stack: str, progress: Progress) -> Iterator[None]:
     """Hold a stack's lock during a block that may call the other functions of this module."""
     with ExitStack() as lock:
-        lock.enter_context(stack_lock.locked(engine, stack, progress))
+        lock.enter_context(_lock(engine, stack, progress).held())
         token = _locks.set({**_locks.get({}), stack: (lock, engine, progress)})
         try:
             yield
@@ -76,7 +81,7 @@ def _lent_lock(stack: str, check: bool) -> Iterator[None]:
     try:
         yield
     finally:
-        lock.enter_context(stack_lock.locked(engine, stack, progress))
+        lock.enter_context(_lock(engine, stack, progress).held())
 
 
 def exclusively(

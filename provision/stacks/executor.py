@@ -9,7 +9,7 @@ from dataclasses import replace
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.gate.executor import guard_project
-from provision.cluster.gate.lock import locked
+from provision.cluster.gate.lock import stack_locked
 from provision.cluster.images.source import ImageSource
 from provision.cluster.operation import convert_no_answer
 from provision.errors import TaskFailed
@@ -44,21 +44,24 @@ def execute(
         DataError, UsageError: the command is refused. Nothing was changed.
         TaskFailed: Docker refuses a change, or the tasks do not run.
     """
-    manager = manager_of(cluster)[1]
-    lock = nullcontext() if options.check else locked(manager, stack, progress)
+    lock = (
+        nullcontext((cluster, manager_of(cluster)[1]))
+        if options.check
+        else stack_locked(cluster, stack, progress)
+    )
 
     def show(line: str) -> None:
         progress(clean(line.rstrip()))
 
     with (
+        lock as (current, manager),
         manager.keep_alive(),
-        lock,
         SessionPool() as sessions,
         engine_errors(),
         convert_no_answer(),
     ):
         nodes = Nodes(
-            cluster, manager, sessions, stack, show, builds or {}, options.with_registry_auth
+            current, manager, sessions, stack, show, builds or {}, options.with_registry_auth
         )
         snapshot = look(nodes, observe.observe_swarm(nodes))
         while (plan := planner(snapshot)).questions:

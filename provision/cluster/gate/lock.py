@@ -25,7 +25,9 @@ from typing import Any
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.engine_api import Engine
 from provision.agent.swarm_lock import PREFIX, STEPS, run
-from provision.cluster.connections.engines import engine_errors
+from provision.agent.task import ModuleFailed
+from provision.cluster.cluster import Cluster
+from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.gate import caller
 from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
@@ -48,6 +50,9 @@ class Lock:
 
     Parameters:
         call: runs a function of ``provision.agent.swarm_lock`` for a manager.
+
+    Attributes:
+        has_waited: whether another command was in the way.
     """
 
     def __init__(
@@ -65,7 +70,7 @@ class Lock:
         }
         self._mutex, self._ended = threading.RLock(), threading.Event()
         self._renewer = threading.Thread(target=self._renew, daemon=True)
-        self._is_claimed, self._since, self._has_waited = False, "", False
+        self._is_claimed, self._since, self.has_waited = False, "", False
 
     def acquire(self) -> None:
         """Wait until no other command conflicts. A further call regains a lock that was lost.
@@ -90,11 +95,19 @@ class Lock:
                 self._since = own["UpdatedAt"]
                 return
 
+    @contextmanager
+    def held(self) -> Iterator[Lock]:
+        try:
+            self.acquire()
+            yield self
+        finally:
+            self.release()
+
     def has_missed_changes(self, seconds: float) -> bool:
         """Return whether services may have changed since some seconds before ``acquire`` ended."""
         began = datetime.fromisoformat(self._since).timestamp() - seconds
         times = map(datetime.fromisoformat, self._call("last_updates"))
-        return self._has_waited or any(time.timestamp() > began for time in times)
+        return self.has_waited or any(time.timestamp() > began for time in times)
 
     def release(self) -> None:
         """Give the lock up. If no manager answers, it expires."""
@@ -121,7 +134,7 @@ class Lock:
 
     def _wait_for(self, row: Mapping[str, Any]) -> None:
         """Wait until another lock is released, or remove it once its holder is dead."""
-        holder, self._has_waited = _holder(row), True
+        holder, self.has_waited = _holder(row), True
         who = f"process {holder.get('process')} on {holder.get('host')}"
         who = clean(f"`{holder['command']}` ({who})" if holder.get("command") else who)
         renewed = answered = 0.0
@@ -153,14 +166,29 @@ class Lock:
 
 
 @contextmanager
-def locked(engine: Engine, stack: str, progress: Callable[[str], None]) -> Iterator[None]:
-    """Hold a stack's lock during the block. Raises UsageError if another command has it."""
-    lock = Lock(lambda step, *arguments: STEPS[step](engine, *arguments), stack, progress)
-    try:
-        lock.acquire()
-        yield
-    finally:
-        lock.release()
+def stack_locked(
+    cluster: Cluster, stack: str, progress: Callable[[str], None]
+) -> Iterator[tuple[Cluster, Engine]]:
+    """Hold a stack's lock, and yield the cluster and a manager as they are after any wait."""
+    engine = manager_of(cluster)[1]
+
+    def reconnect() -> None:  # The other command may have removed or replaced nodes.
+        nonlocal cluster, engine
+        cluster = Cluster.open(cluster.store.root, cluster.name)
+        engine = manager_of(cluster)[1]
+
+    def call(step: str, *arguments: Any) -> Any:
+        try:
+            return STEPS[step](engine, *arguments)
+        except ModuleFailed:
+            if step == "locks":
+                reconnect()
+            raise
+
+    with Lock(call, stack, progress).held() as lock:
+        if lock.has_waited:
+            reconnect()
+        yield cluster, engine
 
 
 class Managers:

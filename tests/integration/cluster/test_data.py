@@ -6,10 +6,12 @@ import json
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 
+from provision.cluster.gate.lock import EXPIRY
 from provision.machines.docker.node import volume_names
 from tests import database
 from tests.data_keepers import writer_node
@@ -235,6 +237,22 @@ def test_backups_restart_nothing_even_if_they_are_killed(shop, customer):
     assert "last backup: 0 minutes ago" in shop("status", expect=None)
     customer.check()
     assert (shop.task("shop_db"), shop.task("notes_app")) == tasks
+
+
+def test_a_deployment_waits_for_a_dump_that_outlasts_an_unrenewed_lock(shop):
+    dump = {"provision.dump": f"touch /text/begun; sleep {EXPIRY + 15:g}; echo rows"}
+    document = notes("text:/text", labels=dump, placement={"constraints": ["node.role==manager"]})
+    shop.deploy("slow", document)
+    with ThreadPoolExecutor() as pool:
+        backup = pool.submit(shop, "cluster backup")
+        eventually(lambda: shop.on(1, f"ls {VOLUMES}/slow_text/_data"), "the dump", timeout=180)
+        assert "cluster backup` (process" in shop("deploy rm slow --yes")
+        backup.result()
+    assert "provision-lock" not in shop.on(1, "docker config ls")
+    shop.on(
+        1, "docker ps -aq -f volume=slow_text | xargs -r docker rm -f; docker volume rm slow_text"
+    )
+    shop("cluster backup --keep-last 1")
 
 
 def test_one_volume_is_restored_and_its_present_files_are_kept(shop):

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from provision.agent.engine_api import Engine
+from provision.cluster.cluster import Cluster
 from provision.cluster.gate import lock as stack_lock
 from provision.cluster.gate.lock import RENEWAL
 
@@ -18,7 +18,7 @@ NO_PROCESS = "99999999"
 @pytest.fixture
 def lock(lab):
     """Return the config of a lock on stack shop, which only the test renews."""
-    with stack_lock.locked(Engine(lab[1].name), "shop", print):
+    with stack_lock.stack_locked(Cluster.open(lab.store.root, "lab"), "shop", print):
         yield next(iter(lab.swarm.rows["configs"].values()))
 
 
@@ -54,7 +54,7 @@ def test_a_lock_is_renewed_and_released_even_after_an_error(lab, monkeypatch):
     with (
         lab.at("POST /configs/.*/update", renewals.release),
         suppress(KeyError),
-        stack_lock.locked(Engine(lab[1].name), "shop", print),
+        stack_lock.stack_locked(Cluster.open(lab.store.root, "lab"), "shop", print),
     ):
         assert all(renewals.acquire(timeout=30) for _ in range(2))
         raise KeyError
@@ -64,7 +64,7 @@ def test_a_lock_is_renewed_and_released_even_after_an_error(lab, monkeypatch):
 
 
 def test_a_command_that_has_lost_its_lock_leaves_the_new_one(lab):
-    with stack_lock.locked(Engine(lab[1].name), "shop", print):
+    with stack_lock.stack_locked(Cluster.open(lab.store.root, "lab"), "shop", print):
         _, old = lab.swarm.rows["configs"].popitem()
         new = lab.swarm.add("configs", old["Spec"] | {"Labels": {"token": "another"}})
     assert list(lab.swarm.rows["configs"]) == [new["ID"]]

@@ -1,0 +1,156 @@
+"""Commands that conflict wait for each other, and none runs an outdated plan."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+
+from provision.cluster import journal
+from provision.cluster.act.steps import Reach, Step
+from provision.cluster.gate.executor import execute
+from provision.cluster.gate.lock import EXPIRY
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
+from provision.errors import UsageError
+
+CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
+WEB = {"image": "web:1"}
+LOSS = Effect("delete", "volume", "late", "lab-node-3", loses_data=True)
+STOP = Effect("stop", "service", "late")
+
+
+def foreign_lock(lab, name):
+    labels = {"host": "ci", "process": "7", "command": "provision other"}
+    return lab.swarm.add("configs", {"Name": name, "Labels": labels})
+
+
+@contextmanager
+def held(lab, name, meanwhile=lambda: None):
+    """Let another machine renew a lock for longer than it would take to expire."""
+    row, end = foreign_lock(lab, name), lab.now + 3 * EXPIRY
+
+    def renew():
+        row["Version"] = {"Index": lab.now}
+        if lab.now > end and lab.swarm.rows["configs"].pop(row["ID"], None):
+            meanwhile()
+
+    with lab.at("GET /configs", renew):
+        yield
+    assert lab.now > end
+
+
+def run(lab, plan, **consent):
+    return execute(lab.store.root, "lab", plan, consent=Consent(**consent))
+
+
+def test_a_deployment_waits_for_the_cluster_and_gives_way_to_it(lab):
+    def untouched():
+        assert lab.swarm.names("services") == lab.swarm.names("configs") == []
+
+    with held(lab, CLUSTER, untouched):
+        assert "waiting for `provision other` (process 7 on ci)" in lab.deploy(web=WEB)
+    with held(lab, CLUSTER):
+        lab.run("service rm shop_web")
+
+
+def test_a_removal_waits_for_a_deployment_and_sees_its_data(lab):
+    with held(lab, STACK, lambda: lab.create_service("late", "rows")):
+        output = lab.run("node remove 3 --yes", 2)
+    assert "volume rows on lab-node-3" in output.partition("error:")[2]
+    assert lab.place("late") == 3
+    assert lab.swarm.names("configs") == []
+
+
+@pytest.mark.parametrize("name", [CLUSTER, STACK])
+def test_the_lock_of_a_dead_holder_expires(lab, name):
+    foreign_lock(lab, name)
+    assert run(lab, lambda _: [Step("list", lambda: lab.swarm.names("configs"))]) == [CLUSTER]
+    assert lab.now > EXPIRY
+
+
+def test_a_lock_does_not_expire_while_no_manager_answers(lab):
+    foreign_lock(lab, CLUSTER)
+
+    def outage():
+        if 5 < lab.now < 100:
+            raise UsageError("the manager restarts")
+
+    with lab.at("GET /configs", outage):
+        lab.run("deploy rm shop --yes")
+    assert lab.now > 95 + EXPIRY
+
+
+def test_a_label_that_a_deployment_may_be_waiting_for_needs_no_lock(lab):
+    foreign_lock(lab, STACK)
+    lab.run("node activate 2")
+    assert lab.swarm.names("configs") == [STACK]
+
+
+def test_a_repair_runs_without_a_quorum(lab):
+    with lab.at("GET /configs"):
+        assert run(lab, lambda _: [Step("repair", lambda: "repaired", repairs=True)]) == "repaired"
+
+
+def test_a_step_may_deploy_under_its_own_commands_lock(lab):
+    assert "which has the lock" not in run(lab, lambda _: [Step("a", lambda: lab.deploy(web=WEB))])
+
+
+def test_a_lost_lock_is_regained_before_the_next_effect(lab):
+    losing = Step("sleep", lab.swarm.rows["configs"].clear)
+    listing = Step("stop", lambda: lab.swarm.names("configs"), [STOP])
+    assert run(lab, lambda _: [losing, listing]) == [CLUSTER]
+
+
+def test_a_question_holds_no_lock_and_approves_only_what_it_showed(lab):
+    effects = []
+
+    def answer(question):
+        assert lab.swarm.names("configs") == []
+        effects.append(STOP)
+
+    with pytest.raises(UsageError, match="will stop: service late"):
+        run(lab, lambda _: [Step("a", pytest.fail, [*effects], question="?")], prompt=answer)
+
+
+def test_a_deployment_between_the_plan_and_the_lock_is_noticed(lab):
+    def plan(execution):
+        if lab.swarm.names("services"):
+            return [Step("delete", pytest.fail, [LOSS])]
+        lab.create_service("late")
+        lab.swarm.find("services", "late")["UpdatedAt"] = "2999-01-01T00:00:00.123456789Z"
+        return [Step("delete", pytest.fail)]
+
+    with pytest.raises(UsageError, match="volume late"):
+        run(lab, plan, yes=True)
+
+
+@pytest.mark.parametrize("planned", [[], [replace(LOSS, loses_data=False)]])
+def test_a_step_looks_again_before_it_deletes(lab, planned):
+    step, lines = Step("delete", lambda: "deleted", planned, look_again=lambda: [LOSS]), []
+    with pytest.raises(UsageError, match="did not delete, because the cluster has changed"):
+        run(lab, lambda _: [step], yes=True)
+    assert run(lab, lambda _: [step], delete_volumes=True, show=lines.append) == "deleted"
+    assert lines.count(str(LOSS)) == len(planned) + 1
+
+
+@pytest.mark.parametrize("reach", list(Reach)[1:])
+def test_only_steps_on_the_workspace_run_for_an_imported_cluster(lab, reach):
+    lab.store.imported.write_text('{"home": "elsewhere"}')
+    assert run(lab, lambda _: [Step("a", lambda: "ran", reach=Reach.WORKSPACE)]) == "ran"
+    with pytest.raises(UsageError, match="was imported"):
+        run(lab, lambda _: [Step("a", pytest.fail, reach=reach)])
+
+
+@pytest.mark.parametrize("repairs", [False, True])
+def test_unfinished_work_comes_first_except_before_a_repair(lab, repairs):
+    journal.MOVE.write(lab.store, [])
+    step = Step("a", lambda: journal.MOVE.exists(lab.store), repairs=repairs)
+    assert run(lab, lambda _: [step]) == repairs
+
+
+def test_a_damaged_journal_is_named_and_kept(lab):
+    journal.MOVE.path(lab.store).write_bytes(bytes(8))
+    assert "moving.json" in lab.run("swarm backup file", 4)
+    assert journal.MOVE.exists(lab.store)
