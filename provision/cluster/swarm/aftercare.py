@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Collection
 
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import homes, restart
+from provision.cluster.swarm.restart_steps import RestartEngine
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.verify.checks import network, network_agents, programs, services
@@ -17,9 +17,8 @@ _SHORT_WAIT = 15.0
 _REJOIN_TIMEOUT = 60.0
 """Seconds between the attempts of a network agent to find the others again."""
 
-_RESTART = "systemctl reset-failed docker.socket docker || true; systemctl restart docker"
 
-
+@convert_no_answer()
 def mend_networks(operation: Operation) -> None:
     """Remove stale interfaces, and restart the Engines that are cut off from overlay networks.
 
@@ -33,7 +32,7 @@ def mend_networks(operation: Operation) -> None:
     for finding in network_agents.interfaces.findings(view):
         node = cluster.node(finding.node)
         for name in programs.ask(view, node, "stale_interfaces") if finding.repair else ():
-            operation.run(node, shlex.join(["ip", "link", "delete", "dev", name]))
+            view.output(node, "ip", "link", "delete", "dev", name, action="remove an interface")
             operation.progress(clean(f"note: {node.name}: removed the stale interface {name}"))
     while findings := network_agents.gossip.settle(view, _SHORT_WAIT):
         is_blocked = not findings[0].is_final and bool(network.find_blocked(view))
@@ -52,10 +51,8 @@ def mend_networks(operation: Operation) -> None:
             return
         restart.require_allowed(cluster, finding.node, text)
         operation.progress(f"note: {text}; restarting its Docker")
-        node = cluster.node(finding.node)
-        with convert_no_answer(), restart.out_of_service(operation, node):
-            operation.module(node, "shell", {"cmd": _RESTART})
-        restarted.add(node.name)
+        RestartEngine(finding.node).run(operation)
+        restarted.add(finding.node)
 
 
 def revive_services(operation: Operation) -> None:

@@ -26,8 +26,8 @@ HAND_OVER_SECONDS = 10.0
 """Seconds for which one request lets a node watch for the containers of its new tasks."""
 
 _REPAIRS = 3
+_START_TIMEOUT = 300.0
 _STARTED = ("running", "complete")
-_RESTART = "systemctl reset-failed docker.socket docker || true; systemctl restart docker"
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +54,13 @@ class Returning:
 def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
     """Call a function of ``provision.agent.restart`` on a node. Raises NoAnswer."""
     return view.probe(node, "restart", step, arguments, action="prepare or finish its restart")
+
+
+def restart_docker(operation: Operation, node: Node, verb: str = "restart") -> None:
+    """Restart or ``start`` the Engine of a node that is out of service. Raises MachineError."""
+    # Docker's unit allows only three starts per minute, and reset-failed clears that count.
+    operation.view.run(node, "systemctl", "reset-failed", "docker.socket", "docker")
+    operation.module(node, "command", {"argv": ["systemctl", verb, "docker"]}, _START_TIMEOUT)
 
 
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:
@@ -133,7 +140,7 @@ def _rejoin(operation: Operation, node: Node, identity: str, seconds: float) -> 
             return manager
         if repairs_left:
             operation.progress(f"note: {node.name}: restarting Docker to regain overlay networks")
-            operation.run(node, _RESTART)
+            restart_docker(operation, node)
     raise MachineError(
         f"Docker cannot use overlay networks after {_REPAIRS} restarts: swarm is not active",
         host=node.name,

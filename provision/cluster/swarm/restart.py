@@ -22,7 +22,13 @@ from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.cluster.survey.restart import Fate, fates, of_restart, services_with_data
 from provision.cluster.swarm import autolock, hold
-from provision.cluster.swarm.comeback import Returning, bring_back, interrupted, on_node
+from provision.cluster.swarm.comeback import (
+    Returning,
+    bring_back,
+    interrupted,
+    on_node,
+    restart_docker,
+)
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
 from provision.machines.driver import Progress
@@ -168,8 +174,8 @@ def resume(operation: Operation, names: Collection[str] = ()) -> None:
             without their data.
     """
     for node in interrupted(operation.view, names):
-        start = "systemctl reset-failed docker.socket docker; systemctl start docker"
-        operation.view.run(node, "sh", "-c", start)
+        with suppress(ProvisionError):  # The wait for the node names the cause.
+            restart_docker(operation, node, "start")
         try:
             _finish(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
