@@ -207,9 +207,14 @@ class ConsulOperation(Operation):
         return consul.checks(self.cluster.consul)
 
 
+def consul_data(cluster: Cluster, node: Node) -> str:
+    """Return Consul's data directory on a node."""
+    return str(setting(cluster, node.name, "consul_data_dir", _DEFAULT_DATA_DIR))
+
+
 def data_directory(cluster: Cluster, node: Node) -> str:
-    """Return Consul's data directory on a node, quoted for a shell."""
-    return shlex.quote(str(setting(cluster, node.name, "consul_data_dir", _DEFAULT_DATA_DIR)))
+    """Return ``consul_data``, quoted for a shell."""
+    return shlex.quote(consul_data(cluster, node))
 
 
 @dataclass(frozen=True, slots=True)
