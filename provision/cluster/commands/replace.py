@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import secrets
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -22,8 +22,8 @@ from provision.cluster.data import saved_volumes, volume_copy
 from provision.cluster.data.saved_volumes import SavedVolumes
 from provision.cluster.data.volume_copy import Cargo
 from provision.cluster.gate.executor import Execution, execute
+from provision.cluster.images.export import export
 from provision.cluster.images.names import names_to_save, plain_name
-from provision.cluster.images.oci import relay
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.removal import forget_certificates, remove_from_clusters
 from provision.cluster.nodes.roles import cluster_state
@@ -196,15 +196,13 @@ def _saving(
         saved = SavedVolumes(folder, mark, state.parts, saved.stopped if saved else [])
         saved.sources = dict(cargo.sources)
         saved.write()
-
-        def drain() -> None:
-            if cargo.images:
-                _require_layers(folder / volume_copy.IMAGES, node, cargo)
-            _drain(operation, survey, node, carried, wait)
-
         try:
             with convert_no_answer():
-                volume_copy.save(operation, node, cargo, saved, drain)
+                if cargo.images:
+                    write = partial(export, cluster, node.name, cargo.images)
+                    volume_copy.store(saved, volume_copy.IMAGES, write)
+                _drain(operation, survey, node, carried, wait)
+                volume_copy.save(operation, node, cargo, saved)
         except MachineError as error:
             error.hint = (f"{error.hint}. " if error.hint else "") + (
                 f"{node.name} still has its data, but may be drained; run the same command again, "
@@ -301,23 +299,6 @@ def _own_builds(operation: Operation, node: Node) -> set[str]:
                 names -= tags(manager)
     contents = {name: content_of(engine.get(f"/images/{segment(name)}/json")) for name in names}
     return {name for name in names if plain_name(name, contents[name]) != name}
-
-
-def _require_layers(archive: Path, node: Node, cargo: Cargo) -> None:
-    """Raise MachineError if `docker save` has omitted layers, which it does without an error."""
-
-    def checked() -> Iterator[bytes]:
-        with archive.open("rb") as file:
-            if not (yield from relay(file.read, len(set(map(content_of, cargo.images.values()))))):
-                raise MachineError(
-                    f"its image store lacks layers of at least one of {', '.join(cargo.images)}",
-                    host=node.name,
-                    hint="run `provision image push --force` with a complete copy, or `provision "
-                    f"ssh {node.name} docker rmi --force IMAGE` if a registry has the image",
-                )
-
-    for _ in checked():
-        pass
 
 
 def _drain(

@@ -20,6 +20,7 @@ from provision.access.homes import on_node
 from provision.access.view import NoAnswer, Node
 from provision.agent import data
 from provision.agent.data_extraction import extract
+from provision.agent.docker.images import content_of
 from provision.agent.engine_api import segment
 from provision.agent.survey.stored import is_of_the_host
 from provision.cluster.data import archives, saved_volumes
@@ -57,12 +58,12 @@ class Cargo:
     Parameters:
         volumes: the volumes to create again, as the Engine describes them.
         sources: the volumes and folders whose files are copied.
-        images: the images to copy by name, as the Engine describes them.
+        images: the names of the images to copy, each with its content.
     """
 
     volumes: Sequence[Mapping[str, Any]] = ()
     sources: Mapping[str, Source] = field(default_factory=dict)
-    images: Mapping[str, dict[str, Any]] = field(default_factory=dict)
+    images: Mapping[str, str] = field(default_factory=dict)
 
 
 def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Cargo:
@@ -103,7 +104,7 @@ def measure(
             f"{_megabytes(needed + _RESERVE)} in {store.directory}, which has {_megabytes(free)}",
             hint="free space on this machine, or remove the volumes that you no longer need",
         )
-    return Cargo(cargo.volumes, cargo.sources, details)
+    return Cargo(cargo.volumes, cargo.sources, {n: content_of(row) for n, row in details.items()})
 
 
 def _sources(
@@ -139,25 +140,14 @@ def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
     return saved.has_new_machine
 
 
-def save(
-    operation: Operation,
-    node: Node,
-    cargo: Cargo,
-    saved: SavedVolumes,
-    drain: Callable[[], None] = lambda: None,
-) -> None:
-    """Copy the images, call ``drain``, stop the other writers, and copy and verify the data.
+def save(operation: Operation, node: Node, cargo: Cargo, saved: SavedVolumes) -> None:
+    """Stop the last writers on a drained node, and add its verified data to the stored images.
 
     Raises:
         MachineError: a step failed. The data on the node is unchanged.
     """
-    digests, names = {}, list(cargo.sources)
-    if cargo.images:
-        command = shlex.join(["docker", "save", "--", *cargo.images])
-        digests[IMAGES] = _store(
-            saved, IMAGES, lambda f: stream(operation, node, command, stdout=f)
-        )
-    drain()
+    digests = {IMAGES: _digest(saved.folder / IMAGES)} if cargo.images else {}
+    names = list(cargo.sources)
     _stop_writers(operation, node, saved, names)
 
     def pack(file: IO[bytes]) -> None:
@@ -168,7 +158,8 @@ def save(
         extract(file, {})  # This reads every entry as the new machine will, and keeps none.
 
     if names:
-        digests[DATA] = _store(saved, DATA, pack)
+        store(saved, DATA, pack)
+        digests[DATA] = _digest(saved.folder / DATA)
     if writers := _writers(operation, node, names):
         raise MachineError(f"{_names(writers)} started during the copy", host=node.name)
     saved.volumes = [
@@ -196,16 +187,16 @@ def _stop_writers(operation: Operation, node: Node, saved: SavedVolumes, names: 
     raise MachineError(f"{_names(writers)} did not stop in {STOP_TIMEOUT:g} s", host=node.name)
 
 
-def _store(saved: SavedVolumes, name: str, write: Callable[[IO[bytes]], object]) -> str:
-    """Write an archive to the disk, and return its SHA-256."""
+def store(saved: SavedVolumes, name: str, write: Callable[[IO[bytes]], object]) -> None:
+    """Write an archive to the disk."""
     file = saved.folder / name
     try:
         with whole_file.replacing(file) as temporary, temporary.open("w+b") as target:
             write(target)
+            target.flush()
             os.fsync(target.fileno())
     except OSError as error:
         raise MachineError(f"cannot save {file}: {error}", host=saved.node) from error
-    return _digest(file)
 
 
 def put_back(operation: Operation) -> None:

@@ -33,6 +33,8 @@ def export(cluster: Cluster, node: str, images: Mapping[str, str], target: IO[by
                     "the node's image store lacks the files of some layers; run `provision image "
                     "push --force` with a complete copy",
                     host=node,
+                    hint=f"check {', '.join(images)}; if a registry has the image, `provision ssh "
+                    f"{node} docker rmi --force IMAGE` is enough",
                 )
 
     pipe(save, lambda source: target.writelines(checked(source)))

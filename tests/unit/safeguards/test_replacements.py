@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import pytest
 
 from provision.agent.data import TAR
+from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, volume_copy
 from tests.unit.safeguards.lab import DB
 
@@ -115,20 +116,20 @@ def test_earlier_builds_are_copied_unless_a_manager_has_them(lab):
 
 
 def test_an_image_without_its_layers_stops_the_replacement_before_the_drain(shop, monkeypatch):
-    stream, manifest = volume_copy.stream, b'[{"Config": "config", "Layers": ["missing"]}]'
+    stream, manifest = node_ssh.stream, b'[{"Config": "config", "Layers": ["missing"]}]'
 
-    def save(operation, node, command, **files):
+    def save(cluster, node, command, **files):
         if not command.startswith("docker save"):
-            return stream(operation, node, command, **files)
-        with tarfile.open(fileobj=files["stdout"], mode="w") as archive:
+            return stream(cluster, node, command, **files)
+        with tarfile.open(fileobj=files["stdout"], mode="w|") as archive:
             for member in map(tarfile.TarInfo, ("oci-layout", "config", "manifest.json")):
                 member.size = len(manifest)
                 archive.addfile(member, io.BytesIO(manifest))
         return ""
 
     shop[2].images["db:1"] = "built here"
-    monkeypatch.setattr(volume_copy, "stream", save)
-    shop.refuse(REPLACE, "lacks layers of at least one of db:1", 1)
+    monkeypatch.setattr(node_ssh, "stream", save)
+    shop.refuse(REPLACE, "lacks the files of some layers", 1)
 
 
 def test_the_old_machine_stays_if_its_archive_is_cut_off(shop, monkeypatch):
