@@ -71,25 +71,24 @@ def _files(
     if program == "docker":
         root = start_files.docker_root(unit.get("ExecStart", ""))
         return root + "/swarm", list(start_files.damaged(start_files.of_docker(root, node)))
-    data = _consul_data()
+    data = start_files.consul_data()
     return data + "/raft", list(start_files.damaged(start_files.of_consul(data, node)))
 
 
-def _consul_data() -> str:
-    with suppress(OSError, IndexError), open("/etc/consul.d/consul.hcl", errors="replace") as file:
-        return str(re.findall(r'(?m)^data_dir *= *"(/.*)"$', file.read())[0])
-    return "/var/lib/consul"
+def examine(program: str, error: str = "") -> Dict[str, Any]:
+    """Return what is known about a program that does not work. This changes nothing.
 
-
-def examine(program: str) -> Dict[str, Any]:
-    """Return what is known about a program that does not work. This changes nothing."""
+    Parameters:
+        error: what Docker reports if it runs, and only its swarm mode does not.
+    """
     unit = _unit(program)
     folder, files = _files(program, unit, {})
     is_off = unit.get("ActiveState") in ("failed", "inactive") and unit.get("Job", "") in ("", "0")
     return {
         "folder": folder,
         "files": {file.pattern: file.cure for file in files},
-        "reason": _reason(program, unit),
+        "reason": error or _reason(program, unit),
+        "is_active": unit.get("ActiveState") in ("active", "reloading"),
         "is_off": is_off,
     }
 
@@ -122,9 +121,9 @@ def restart(program: str, node: Dict[str, Any], more: List[str]) -> List[str]:
 
 def full_disks(least_mib: int) -> List[Dict[str, Any]]:
     """Return the disks of the system, Docker and Consul that lack space or inodes."""
-    images = (start_files.docker_root(""), "/var/lib/containerd")
+    images = (start_files.docker_root(), "/var/lib/containerd")
     disks: Dict[int, Dict[str, Any]] = {}
-    for folder in filter(os.path.isdir, ("/", *images, _consul_data())):
+    for folder in filter(os.path.isdir, ("/", *images, start_files.consul_data())):
         space, mount = os.statvfs(folder), os.path.realpath(folder)
         free, has_inodes = (
             space.f_bavail * space.f_frsize >> 20,

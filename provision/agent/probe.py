@@ -132,13 +132,6 @@ def _consul_records(name: str, wanted: int, family: int) -> List[str]:
     return addresses
 
 
-def survey(requests: Dict[str, Any]) -> Dict[str, Any]:
-    """Return what exists on the node. See ``provision.agent.survey``."""
-    from provision.agent import survey as parts  # The other probes do not need its imports.
-
-    return parts.survey(requests)
-
-
 def restart(step: str, arguments: List[Any]) -> Any:
     """Run a step of a restart of Docker. See ``provision.agent.restart``."""
     from provision.agent.restart import STEPS
@@ -179,7 +172,6 @@ PROBES: Dict[str, Callable[..., Any]] = {
         validity,
         answers_plain_rpc,
         consul_addresses,
-        survey,
         restart,
         network,
         data,

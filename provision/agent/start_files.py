@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional
 
 DAEMON_JSON = "/etc/docker/daemon.json"
+CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
 _RECORD = "/var/lib/provision/docker/record.json"
 _ROOT = "/var/lib/docker"
 _CONTAINERD = "/var/lib/containerd/io.containerd"
@@ -79,11 +80,21 @@ def is_database(path: str) -> bool:
     return bool(size >= pages * page_size)
 
 
-def docker_root(command_line: str) -> str:
+def docker_root(command_line: str = "") -> str:
+    """Return Docker's data folder, without asking the Engine."""
     flag = re.search(r"--data-root[= ](\S+)", command_line)
-    with suppress(ValueError, LookupError, TypeError):
-        return flag.group(1) if flag else str(json.loads(_read(DAEMON_JSON))["data-root"])
+    with suppress(OSError, ValueError, LookupError, TypeError):
+        return flag.group(1) if flag else str(json.loads(_read(DAEMON_JSON))["data-root"] or _ROOT)
     return _ROOT
+
+
+def consul_data(default: str = "/var/lib/consul") -> str:
+    """Return the data folder that Consul's configuration names."""
+    with suppress(OSError, IndexError):
+        return os.fsdecode(
+            re.findall(rb'(?m)^data_dir *= *"(/[^\0\n]*)"$', _read(CONSUL_CONFIG))[0]
+        )
+    return default
 
 
 def _daemon_json() -> Optional[str]:

@@ -136,8 +136,9 @@ def _show_checks(status: Status, options: Settings) -> None:
     passed_lines: list[str] = []
     for check in status.checks:
         findings = [str(finding) for finding in check.findings]
-        unexplained = explanations.unexplained(check.name.partition(".")[0], findings)
-        unexplained += [str(f) for f in check.findings if f.is_cause and str(f) not in unexplained]
+        remaining = explanations.unexplained(check.name.partition(".")[0], check.findings)
+        remaining += [f for f in check.findings if f.is_cause and f not in remaining]
+        unexplained = list(map(str, remaining))
         visible_findings = findings if options.verbosity else grouping.condensed(unexplained)
         lines += [f"{fail_mark}  {options.with_cluster(finding)}" for finding in visible_findings]
         if options.verbosity and not findings:

@@ -156,7 +156,7 @@ class _AreaReport:
     def add(self, result: CheckResult) -> None:
         """Show a result."""
         from provision.report.narration import Line
-        from provision.verify.results import OwnFailure
+        from provision.verify.results import OwnFailure, findings_of
 
         phase, results = self._phase(result.area), self._results[result.area]
         results.append(result)
@@ -166,7 +166,9 @@ class _AreaReport:
             self._add_own_failure(result)
         elif result.outcome == "failed":
             lines = result.message.splitlines()
-            unexplained = self.explanations.unexplained(result.area, lines)
+            findings = {str(finding): finding for _, finding in findings_of([result])}
+            reports = [findings.get(line, line) for line in lines]
+            unexplained = list(map(str, self.explanations.unexplained(result.area, reports)))
             if self._output.verbosity:
                 self._show_failure(result.area, [name, *lines])
             elif result.node and len(self.nodes) > grouping.FEW:

@@ -31,6 +31,8 @@ class FakeNodes:
         return Answer(0, "", "")
 
     def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        if is_snapshot(function, arguments):
+            return snapshot(self, node, *arguments[2])
         return self.run(node, f"{function} {' '.join(map(str, arguments))}")
 
     def request(self, node: str, request: HttpRequest) -> HttpResponse:
@@ -40,6 +42,24 @@ class FakeNodes:
             if path.startswith(prefix) or f"{node}{path}".startswith(prefix):
                 return response(body)
         return HttpResponse(0, error=CONNECTION_REFUSED)
+
+
+def is_snapshot(function: str, arguments: Sequence[Any]) -> bool:
+    return function == "call" and arguments[0] == "survey"
+
+
+def snapshot(nodes: FakeNodes, node: str, parts: Mapping[str, Any], **consul: Any) -> Answer:
+    """Return the state of a node according to its responses, with more facts about Consul."""
+
+    def program(path: str) -> dict[str, Any]:
+        reply = nodes.request(node, HttpRequest(f"http://localhost{path}"))
+        info = json.loads(reply.body or "{}")
+        return {"info": info.get("Config", info), "error": reply.error}
+
+    answer = {"dockerd": program("/info")} if "dockerd" in parts else {}
+    if "consul_agent" in parts:
+        answer["consul_agent"] = program("/v1/agent/self") | consul
+    return Answer(0, json.dumps(answer), "")
 
 
 def response(body: Any, status: int = 200) -> HttpResponse:

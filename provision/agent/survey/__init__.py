@@ -1,40 +1,38 @@
 """Read what exists on a node, without changing anything.
 
-Each file reads one part of the survey with its function ``read``. ``provision.cluster.survey``
-requests the parts and interprets them. No part contains a secret.
+``provision.access.snapshot`` requests the parts that a command needs. No part contains a secret.
 """
 
 from __future__ import annotations
 
 import socket
+from importlib import import_module
 from typing import Any, Dict, Mapping
 
-from provision.agent.survey import consul, docker, engine, network, owner, stored, system
-
-_SECTIONS = {
-    "owner": owner.read,
-    "system": system.read,
-    "network": network.read,
-    "docker": docker.read,
-    "consul": consul.read,
-}
+_SECTIONS = ("owner", "system", "network", "docker", "consul")
+"""The parts that a file here reads with its function ``read``."""
 
 
 def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
-    """Return the requested parts by name.
+    """Return the requested parts by name. ``requests`` has the settings of each."""
+    from provision.agent import health
+    from provision.agent.survey import engine, programs, stored
 
-    Parameters:
-        requests: the settings of each part: ``engine``, ``folders``, ``owner``, ``system``,
-            ``network``, ``docker`` or ``consul``.
-    """
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
     info: Dict[str, Any] = {}
     if "engine" in requests:
         answer["engine"], info = engine.read()
         answer["has_metrics"] = bool(stored.Disk().names(stored.METRICS))
-    if "folders" in requests:
-        answer["folders"] = engine.data_folders(requests["folders"]["paths"])
-    for name, read in _SECTIONS.items():
-        if name in requests:
-            answer[name] = read(requests[name], info)
+    readers: Dict[str, Any] = {
+        "folders": lambda request: engine.data_folders(request["paths"]),
+        "dockerd": programs.dockerd,
+        "consul_agent": programs.consul_agent,
+        "disks": lambda request: health.full_disks(request["least_mib"]),
+        "interfaces": lambda request: health.stale_interfaces(),
+    }
+    for name, request in requests.items():
+        if name in _SECTIONS:
+            answer[name] = import_module(f"{__name__}.{name}").read(request, info)
+        elif name != "engine":
+            answer[name] = readers[name](request)
     return answer

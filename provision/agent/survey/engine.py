@@ -85,13 +85,14 @@ def _is_on_disk(options: Any) -> bool:
 
 def _swarm(engine: Engine) -> Dict[str, Any]:
     tasks: Dict[str, List[Dict[str, Any]]] = {}
-    for task in engine.get("/tasks"):
+    rows, services = engine.get("/tasks"), engine.get("/services")
+    for task in rows:
         summary = {"node": task.get("NodeID", ""), "state": task["Status"]["State"]}
         tasks.setdefault(task["ServiceID"], []).append(summary)
     return {
         "nodes": engine.get("/nodes"),
-        "tasks": swarm_tasks.read(engine),
-        "services": [_service(row, tasks.get(row["ID"], [])) for row in engine.get("/services")],
+        "tasks": swarm_tasks.summaries(rows, services),
+        "services": [_service(row, tasks.get(row["ID"], [])) for row in services],
     }
 
 

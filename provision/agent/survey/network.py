@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, Dict, Iterable, List, Mapping, Set
 
 from provision.agent.facts import network, sources
-from provision.agent.survey.owner import CONSUL_CONFIG
+from provision.agent.start_files import CONSUL_CONFIG, docker_root
 
 RULES = "/etc/provision/ports.nft"
 """The rules that restrict the cluster's ports. The first line has their settings as JSON."""
@@ -38,7 +38,7 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         ``is_restricted`` tells whether the kernel has these rules.
     """
     daemon = _document("/etc/docker/daemon.json")
-    root = info.get("DockerRootDir") or daemon.get("data-root") or "/var/lib/docker"
+    root = info.get("DockerRootDir") or docker_root()
     state = _document(str(root) + "/swarm/docker-state.json")
     swarm = info.get("Swarm") or {}
     addresses = _addresses()

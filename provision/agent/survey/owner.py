@@ -5,14 +5,14 @@ This reads only files, so the answer is quick, and the same while Docker or Cons
 
 from __future__ import annotations
 
-import json
 import os
-import re
 import subprocess
 from typing import Any, Dict, Mapping, Optional
 
+from provision.agent import start_files
+
 MARK = "/var/lib/provision/owner.json"
-CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
+CONSUL_CONFIG = start_files.CONSUL_CONFIG
 _CERTIFICATE = "/etc/docker/tls/cert.pem"
 
 
@@ -29,11 +29,12 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         ``newer`` lists those of the two that began after the certificate was written.
     """
     config = _text(CONSUL_CONFIG) or ""
-    data = re.search(r'^data_dir *= *"(.*)"$', config, re.MULTILINE)
+    root = info.get("DockerRootDir") or start_files.docker_root()
+    data = start_files.consul_data(default="")
     # Docker and Consul create these when the node joins, and keep them until it leaves.
-    paths = {"swarm": _docker_root(info) + "/swarm/certificates"}
+    paths = {"swarm": root + "/swarm/certificates"}
     if data and "Written by role consul" in config:
-        paths["consul"] = data.group(1) + "/serf"
+        paths["consul"] = data + "/serf"
     paths = {part: path for part, path in paths.items() if os.path.exists(path)}
     answer: Dict[str, Any] = {part: part in paths for part in ("swarm", "consul")}
     answer.update(mark=_text(MARK), certificate=_text(_CERTIFICATE))
@@ -49,14 +50,6 @@ def _text(path: str) -> Optional[str]:
             return file.read(1 << 16)
     except (FileNotFoundError, NotADirectoryError):
         return None
-
-
-def _docker_root(info: Mapping[str, Any]) -> str:
-    try:
-        configured = json.loads(_text("/etc/docker/daemon.json") or "{}").get("data-root")
-    except (ValueError, AttributeError):
-        configured = None
-    return str(info.get("DockerRootDir") or configured or "/var/lib/docker")
 
 
 def _birth(path: str) -> float:

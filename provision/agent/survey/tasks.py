@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Mapping
 
-from provision.agent.engine_api import Engine
-
 _ENDED = ("complete", "shutdown", "failed", "rejected", "orphaned", "remove")
 
 
-def read(engine: Engine) -> List[Dict[str, Any]]:
+def summaries(tasks: List[Any], services: List[Any]) -> List[Dict[str, Any]]:
     """Return the tasks that run on a node or are about to, without their secrets."""
-    specs = {service["ID"]: service["Spec"] for service in engine.get("/services")}
+    specs = {service["ID"]: service["Spec"] for service in services}
     return [
         _summary(task, specs[task["ServiceID"]])
-        for task in engine.get("/tasks")
+        for task in tasks
         if task.get("NodeID")
         and task["ServiceID"] in specs
         and task["DesiredState"] not in ("shutdown", "remove")

@@ -11,8 +11,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 from provision import grouping, hostport
-from provision.access.swarm import swarm_of
+from provision.access import snapshot
 from provision.access.view import Finding, Node
+from provision.agent import health
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import autolock, restart
@@ -83,35 +84,28 @@ def refuse(operation: Operation, troubles: Sequence[Trouble], hint: str = "") ->
 
 def _troubles(operation: Operation, program: str) -> list[Trouble]:
     """Wait for programs that are starting, and return those that have failed or are off."""
-    view, troubles = operation.view, {}
-    view = programs.without_failed_engines(view) if program == "docker" else view
+    view = operation.view
 
-    def examine(node: Node) -> tuple[()]:
+    def examine(node: Node) -> Trouble | None:
         for _ in attempts(SETTLE_TIMEOUT, 1):
-            trouble = programs.trouble(view, node, program)
-            if trouble is None and program == "docker":
-                trouble = _locked_and_expired(operation, node)
-            if trouble and (trouble.reason or trouble.files or trouble.is_off):
-                troubles[node] = trouble
-            # A Consul client does not finish its start without the servers.
-            if (
-                trouble is None
-                or node in troubles
-                or (program, node.consul) == ("consul", "client")
-            ):
-                break
-        return ()
+            state = snapshot.of(view, node, programs.PARTS[program])
+            trouble = programs.diagnose(node, program, state)
+            if trouble is None and state.docker.swarm.get("LocalNodeState") == "locked":
+                return _expired(operation, node)
+            if trouble is None or trouble.reason or trouble.files or trouble.is_off:
+                return trouble
+            if (program, node.consul) == ("consul", "client"):
+                break  # A client does not finish its start without the servers.
+        return None
 
-    view.for_each(view.nodes, examine)
-    return [troubles[node] for node in view.nodes if node in troubles]
+    return list(filter(None, snapshot.gather(view, view.nodes, examine)[0].values()))
 
 
-def _locked_and_expired(operation: Operation, node: Node) -> Trouble | None:
+def _expired(operation: Operation, node: Node) -> Trouble | None:
     """Look at the certificate of a locked manager, which Docker reads only after the unlock."""
-    if swarm_of(operation.view, node).get("LocalNodeState") == "locked":
-        identity = read_identity(operation, node)
-        if identity and identity.expires < datetime.now(UTC):
-            return Trouble(node, "docker", "", {}, "its certificate has expired", False, True)
+    identity = read_identity(operation, node)
+    if identity and identity.expires < datetime.now(UTC):
+        return Trouble(node, "docker", "", {}, "its certificate has expired", False, True)
     return None
 
 
@@ -175,5 +169,6 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
     if trouble.answers:  # Containers outside the swarm may run.
         restart.require_allowed(cluster, node.name, f"swarm mode has failed: {trouble.reason}")
         on_node(operation.view, node, "begin", {"node": "", "tasks": []}, [])
-    for note in programs.ask(operation.view, node, "restart", trouble.program, addresses, paths):
+    arguments = trouble.program, addresses, list(paths)
+    for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
         operation.progress(clean(f"warning: {node.name}: unusable and {note}"))

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import math
-import re
 import shlex
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from provision import grouping
-from provision.access import repairs
+from provision.access import repairs, snapshot
 from provision.access.agent_nodes import UnreachableNodes
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, Finding, NoAnswer
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
@@ -36,7 +33,6 @@ from provision.transport.pool import SessionPool
 from provision.verify import remedies
 from provision.verify.checks import (
     consul,
-    consul_api,
     consul_security,
     network,
     network_agents,
@@ -110,7 +106,7 @@ def _repair_at_home(
     if incomplete := names(node for node in nodes if MISSING in (node.docker, node.consul)):
         software = "Docker and Consul" if any(node.consul != "-" for node in nodes) else "Docker"
         return "provision up", f"install {software} on {incomplete}"
-    if first and any(finding.reason == programs.FATAL_UPDATE for finding in findings):
+    if first and any(finding.repair == programs.CORRECT_UPDATE for finding in findings):
         return first.line, first.purpose  # An unlocked manager would only crash again.
     if locked := names(node for node in nodes if node.swarm == "locked"):
         return "provision swarm unlock", f"let {locked} back into the swarm"
@@ -189,8 +185,7 @@ class Status:
             (check.name, finding)
             for check in self.checks
             for finding in check.findings
-            if finding.is_cause
-            or explanations.unexplained(check.name.partition(".")[0], [str(finding)])
+            if finding.is_cause or explanations.unexplained(check.name.partition(".")[0], [finding])
         ]
 
 
@@ -230,7 +225,7 @@ def _status(cluster: Cluster) -> Status:
             unreachable=unreachable,
             more_sessions=lambda: stack.enter_context(SessionPool()),
         )
-        view = programs.without_failed_engines(view) if any_running else view
+        view = snapshot.frozen(view) if any_running else view
         pool = stack.enter_context(ThreadPool(CHECKS_AT_ONCE))
         work = pool.submit(
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
@@ -267,7 +262,7 @@ def _status(cluster: Cluster) -> Status:
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
         unfinished = work.result()
-    rows = [replace(row, problem=unreachable.reason(row.name) or "") for row in rows]
+    rows = [replace(row, problem=unreachable.reason(row.name) or row.problem) for row in rows]
     if not origins.read(cluster.store) and (refused := list(refused_logins(cluster, rows))):
         checks = [CheckStatus("machine.login", "every node accepts the login", refused), *checks]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
@@ -334,16 +329,18 @@ def note_stopped(rows: Sequence[NodeStatus], unreachable: UnreachableNodes) -> U
 
 def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]:
     """Ask the Docker Engines and Consul agents of running nodes, and return the complete rows."""
-    nodes = {node.name: node for node in view.nodes}
-    running = [row.name in nodes and row.state == "running" for row in rows]
-    with ThreadPool(CHECKS_AT_ONCE) as pool:
-        rows = list(
-            pool.map(
-                lambda row, is_up: _ask_node(view, nodes[row.name], row) if is_up else row,
-                rows,
-                running,
-            )
-        )
+    running = {row.name for row in rows if row.state == "running"}
+    nodes = {node.name: node for node in view.nodes if node.name in running}
+    states, failures = snapshot.gather(
+        view, list(nodes.values()), lambda node: snapshot.of(view, node, *programs.PARTS.values())
+    )
+
+    def completed(row: NodeStatus) -> NodeStatus:
+        if row.name in states:
+            return row.with_state(states[row.name], has_consul=bool(nodes[row.name].consul))
+        return replace(row, problem=failures[row.name].reason) if row.name in failures else row
+
+    rows = list(map(completed, rows))
     unformed = _unformed_parts(view, rows)
     return [replace(row, unformed=unformed) for row in rows]
 
@@ -366,35 +363,3 @@ def _unformed_parts(view: ClusterView, rows: Sequence[NodeStatus]) -> tuple[str,
 
 def _check(view: ClusterView, check: Check) -> CheckStatus:
     return CheckStatus(check.name, check.description, check.findings(view))
-
-
-def _ask_node(view: ClusterView, node: Node, row: NodeStatus) -> NodeStatus:
-    """Ask a node's Docker Engine and Consul agent, and return its complete row."""
-    try:
-        info: dict[str, Any] = view.engine(node, "ask its Docker Engine").get("/info")
-        # "Debian GNU/Linux 12 (bookworm) (containerized)"
-        system = re.sub(r" GNU/Linux| *\([^)]*\)", "", str(info.get("OperatingSystem") or "-"))
-        member = info.get("Swarm") or {}
-        state = str(member.get("LocalNodeState"))
-        if state == "active":
-            state = "manager" if member.get("ControlAvailable") else "worker"
-        row = replace(row, system=system, docker=str(info.get("ServerVersion")), swarm=state)
-    except NoAnswer as error:
-        if error.finding.unreachable:
-            return replace(row, problem=error.finding.reason)
-        row = replace(row, docker=_missing_or_silent(view, node, "dockerd"))
-    if not node.consul:
-        return row
-    response = consul_api.request(view, node, "/v1/agent/self")
-    try:
-        config = json.loads(response.body)["Config"]
-        role = "server" if config["Server"] else "client"
-        return replace(row, consul=f"{config['Version']} {role}")
-    except (ValueError, KeyError, TypeError):
-        return replace(row, consul=_missing_or_silent(view, node, "consul"))
-
-
-def _missing_or_silent(view: ClusterView, node: Node, program: str) -> str:
-    """Return MISSING if a program that does not answer is not installed, otherwise SILENT."""
-    result = view.run(node, "sh", "-c", f"command -v {program} || echo missing")
-    return MISSING if result.stdout.strip() == "missing" else SILENT

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Any
 
+from provision.access import snapshot
 from provision.access.agent_nodes import AgentNodes
 from provision.access.swarm import node_name
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, Node
 from provision.agent.survey import stored
 from provision.cluster.cluster import Cluster, target
 from provision.cluster.survey import consul, docker, host_names, network, owner, system
 from provision.cluster.survey.answers import mounted_paths, read_node, with_users
-from provision.cluster.survey.model import Survey
+from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.machines.composite import CompositeDriver
 from provision.machines.driver import Endpoint, Machine, MachineState
 from provision.machines.ssh_files import known_hosts_text
@@ -33,8 +34,6 @@ SECTIONS = {
 
 PARTS = ("engine", *SECTIONS)
 """``engine`` stands for the containers, volumes and services."""
-
-_MALFORMED = (AttributeError, LookupError, TypeError, ValueError)
 
 
 def look(
@@ -63,17 +62,26 @@ def look(
         }
         for name in endpoints
     }
-    silent = dict(skip)
+
+    def read_parts(node: Node) -> NodeSurvey:
+        parse = partial(read_node, node.name, is_new=node.name in new)
+        return snapshot.read(view, node, requests[node.name], parse)
+
+    def read_folders(node: Node) -> list[str]:
+        request = {"folders": {"paths": paths[node.name]}}
+        with_data = snapshot.read(view, node, request, lambda answer: set(answer["folders"]))
+        return [path for path in paths[node.name] if path in with_data]
+
     with _view(cluster, sessions, endpoints, new) as view:
-        nodes = _ask(view, requests, lambda n, data: read_node(n, data, is_new=n in new), silent)
+        nodes, failures = snapshot.gather(view, view.nodes, read_parts)
         nodes = host_names.with_node_names(nodes, cluster.declaration.nodes)
         survey = Survey(nodes)
         # Only a manager knows which folders services mount, so these need a second request.
         paths = {name: mounted_paths(survey, node) for name, node in nodes.items()}
-        requests = {name: {"folders": {"paths": paths[name]}} for name in nodes if paths[name]}
-        folders = _ask(view, requests, lambda n, d: [p for p in paths[n] if p in d["folders"]], {})
+        mounting = [node for node in view.nodes if paths.get(node.name)]
+        folders, _ = snapshot.gather(view, mounting, read_folders)
     nodes = {n: with_users(survey, node, folders.get(n, paths[n])) for n, node in nodes.items()}
-    return Survey(nodes, silent)
+    return Survey(nodes, {**skip, **{n: f.reason or f.problem for n, f in failures.items()}})
 
 
 def look_at_machines(
@@ -158,26 +166,3 @@ def _view(
         targets = {name: cluster.complete(machine) for name, machine in targets.items()}
         nodes = [Node(name, e.cluster_address, "", "") for name, e in endpoints.items()]
         yield ClusterView(nodes, AgentNodes(targets, sessions, become=cluster.become))
-
-
-def _ask(
-    view: ClusterView,
-    requests: Mapping[str, Any],
-    read: Callable[[str, Any], Any],
-    silent: dict[str, str],
-) -> dict[str, Any]:
-    """Return what ``read`` makes of each answer, and add the other nodes to ``silent``."""
-    answers = {}
-
-    def ask(node: Node) -> Iterable[Finding]:
-        try:
-            answer = view.probe(node, "survey", requests[node.name], action="list what it holds")
-            answers[node.name] = read(node.name, answer)
-        except NoAnswer as error:
-            silent[node.name] = error.finding.reason or error.finding.problem
-        except _MALFORMED as error:
-            silent[node.name] = f"its answer cannot be read: {error!r}"
-        return ()
-
-    view.for_each([node for node in view.nodes if node.name in requests], ask)
-    return {name: answers[name] for name in requests if name in answers}

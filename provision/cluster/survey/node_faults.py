@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from typing import NamedTuple
+from dataclasses import dataclass, replace
+from typing import NamedTuple, TypeVar
 
 from provision import grouping
-from provision.access.view import CLUSTER
+from provision.access.snapshot import NodeState, Program
+from provision.access.view import CLUSTER, Finding
 from provision.terminal import clean, quantity
+
+Report = TypeVar("Report", bound=Finding | str)
+"""A finding, or a line of a test that has failed without one."""
 
 MISSING, SILENT = "not installed", "no answer"
 """Values of ``NodeStatus.docker`` and ``NodeStatus.consul`` when the version is unknown."""
@@ -54,6 +59,24 @@ class NodeStatus:
     consul: str = "-"
     problem: str = ""
     unformed: tuple[str, ...] = ()
+
+    def with_state(self, state: NodeState, *, has_consul: bool) -> NodeStatus:
+        """Return the row with what the node has reported."""
+
+        def unknown(program: Program) -> str:
+            return SILENT if program.is_installed else MISSING
+
+        consul = unknown(state.consul) if has_consul else "-"
+        if agent := state.consul.info:
+            consul = f"{agent.get('Version')} {'server' if agent.get('Server') else 'client'}"
+        if not (info := state.docker.info):
+            return replace(self, docker=unknown(state.docker), consul=consul)
+        # "Debian GNU/Linux 12 (bookworm) (containerized)"
+        system = re.sub(r" GNU/Linux| *\([^)]*\)", "", str(info.get("OperatingSystem") or "-"))
+        docker, swarm = str(info.get("ServerVersion")), state.docker.swarm.get("LocalNodeState")
+        if swarm == "active":
+            swarm = "manager" if state.docker.swarm.get("ControlAvailable") else "worker"
+        return replace(self, system=system, docker=docker, swarm=str(swarm), consul=consul)
 
     @property
     def faults(self) -> list[Fault]:
@@ -112,23 +135,24 @@ class Explanations:
             return faults if {fault.node for fault in faults} == set(self._nodes) else []
         return [fault for fault in faults if fault.node == subject]
 
-    def unexplained(self, area: str, findings: Iterable[str]) -> list[str]:
+    def unexplained(self, area: str, findings: Iterable[Report]) -> list[Report]:
         """Return the findings of a failed check that are neither explained nor repeated."""
-        lines, causes = [], set()
-        for line in findings:
+        remaining, causes = [], set()
+        for finding in findings:
+            line = str(finding)
             subjects = (name for name in (*self._nodes, CLUSTER) if line.startswith(f"{name} "))
-            subject = next(subjects, "")
+            subject = finding.node if isinstance(finding, Finding) else next(subjects, "")
             faults = self.faults(area, subject)
             if not faults and _AFTER_ELECTION in line:  # The loss of the leader affects all nodes.
                 faults = [fault for name in self._managers for fault in self.faults(area, name)]
             if faults:
                 causes.update(faults)
             elif not subject or line not in self._shown:
-                lines.append(line)
+                remaining.append(finding)
                 self._shown.add(line)
         for fault in causes:
             self._counts[fault] += 1
-        return lines
+        return remaining
 
     def lines(self, *, condense: bool = False) -> list[str]:
         """Return a line for each fault, with the number of checks that it explains.

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from provision.access.view import ClusterView, Finding, Node
+from provision.access import snapshot
+from provision.access.view import ClusterView, Node
 from provision.cluster.model.upgrade_path import VERSION, numbers
 from provision.resources import resource
 from provision.terminal import clean
@@ -83,12 +84,7 @@ def is_consul_unused(view: ClusterView) -> bool:
 
 def survey(view: ClusterView, nodes: Sequence[Node]) -> dict[Node, Software]:
     """Return the software of the nodes that answer, in the order of ``nodes``."""
-    answers: dict[Node, Software] = {}
-
-    def ask(node: Node) -> Iterator[Finding]:
-        output = view.output(node, "sh", "-c", SURVEY_SCRIPT, action="list its software")
-        answers[node] = Software.parse(output)
-        return iter(())
-
-    view.for_each(nodes, ask)
-    return {node: answers[node] for node in nodes if node in answers}
+    outputs, _ = snapshot.gather(
+        view, nodes, lambda n: view.output(n, "sh", "-c", SURVEY_SCRIPT, action="list its software")
+    )
+    return {node: Software.parse(outputs[node.name]) for node in nodes if node.name in outputs}

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from provision.access.snapshot import MIN_FREE_MIB
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.host_names import MAX_LABEL
@@ -23,9 +24,6 @@ BUSY_TIMEOUT = 600.0
 """Seconds to wait for cloud-init, apt and the start of Docker on new servers."""
 
 WAIT_VARIABLE = "provision_wait_for_servers"
-
-MIN_FREE_MIB = 256
-"""The free space that `verify` requires, too."""
 
 INSTALL_FREE_MIB = 768
 """The free space for the packages of Docker and Consul, and for their downloads."""

@@ -4,20 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from provision.access.view import ClusterView, Finding, Node
+from provision.access import repairs, snapshot
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 
 PART_NAMES = {"consul": "the Consul cluster", "swarm": "the swarm"}
 
 CONSUL_CONFIG = "/etc/consul.d/consul.hcl"
-
-# A configuration alone proves nothing: packages ship one, and `down` leaves it on existing servers.
-_IS_UNUSED = rf"""
-if [ -e {CONSUL_CONFIG} ]; then
-  data=$(sed -n 's/^data_dir *= *"\(.*\)"$/\1/p' {CONSUL_CONFIG})
-  if [ -z "$data" ] || [ -e "$data/raft" ] || [ -e "$data/serf" ]; then exit; fi
-fi
-systemctl is-active --quiet consul || echo unused
-"""
 
 
 def is_consul_unformed(view: ClusterView) -> bool:
@@ -27,7 +19,10 @@ def is_consul_unformed(view: ClusterView) -> bool:
 
 def is_consul_unused(view: ClusterView, node: Node) -> bool:
     """Return whether a node answers, and neither runs an agent nor has its data."""
-    return view.run(node, "sh", "-c", _IS_UNUSED).stdout.strip() == "unused"
+    try:
+        return snapshot.of(view, node, "consul_agent").consul.is_unused
+    except NoAnswer:
+        return False
 
 
 def forming_step(unformed: Sequence[str]) -> tuple[str, str]:
@@ -38,5 +33,6 @@ def forming_step(unformed: Sequence[str]) -> tuple[str, str]:
 
 def not_formed(part: str, unformed: Sequence[str]) -> Finding:
     """Return the finding for one of the parts that were never formed."""
-    hint = f"run `{forming_step(unformed)[0]}`"
-    return Finding(PART_NAMES[part], "has not been formed yet", hint=hint)
+    command, purpose = forming_step(unformed)
+    repair = repairs.Repair(tuple(command.split()), purpose)
+    return Finding(PART_NAMES[part], "has not been formed yet", repair=repair)

@@ -4,38 +4,28 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
-from provision.access import repairs
+from provision.access import repairs, snapshot
 from provision.access.repairs import Repair
-from provision.access.swarm import members, swarm_of
-from provision.access.view import (
-    CONNECTION_REFUSED,
-    TIMED_OUT,
-    Answer,
-    ClusterView,
-    Finding,
-    HttpRequest,
-    HttpResponse,
-    NoAnswer,
-    Node,
-    Nodes,
-)
+from provision.access.snapshot import NodeState
+from provision.access.swarm import members
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.terminal import quantity
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import Check, check
 
-MIN_FREE_MIB = 256
-"""Minimum free disk space in MiB for images, logs and Raft."""
+MIN_FREE_MIB = snapshot.MIN_FREE_MIB
+PARTS: dict[str, snapshot.Part] = {"docker": "dockerd", "consul": "consul_agent"}
 
 _FULL_MIB = 16
 """With less than this, repairs fail."""
 
 FATAL_UPDATE = "a stored update of a service has no placement, which crashes the swarm's leader"
-_CORRECT_UPDATE = repairs.provision(
+CORRECT_UPDATE = repairs.provision(
     "bootstrap", to="correct that update, and keep all services, secrets and volumes"
 )
 
@@ -45,7 +35,6 @@ _DAMAGED_LOG = re.compile(
     r"|cannot use none as id|state.commit \d+ is out of range"
 )
 _OUTSIDE_CAUSE = re.compile(r"no space|read-only|denied|in use|too many open|allocate memory")
-_PING = HttpRequest("http://localhost/_ping", socket="/var/run/docker.sock", timeout=3)
 
 
 def ask(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
@@ -55,13 +44,9 @@ def ask(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class Trouble:
-    """A program, ``docker`` or ``consul``, that does not work on a node.
+    """A program, ``docker`` or ``consul``, that fails on a node. See ``snapshot.Program``.
 
     Parameters:
-        folder: the node's copy of the cluster's state.
-        files: the cure of each damaged file; see ``provision.agent.start_files``.
-        reason: the program's own error, if it has failed.
-        is_off: whether it neither runs nor is about to.
         answers: whether Docker runs, and only its swarm mode does not.
     """
 
@@ -113,7 +98,7 @@ class Trouble:
                 self.node.name,
                 "cannot keep Docker running",
                 self.reason,
-                repair=_CORRECT_UPDATE,
+                repair=CORRECT_UPDATE,
                 is_final=True,
                 is_cause=True,
             )
@@ -172,79 +157,29 @@ class Trouble:
             yield repairs.by_hand("correct what Consul reports, then run `provision bootstrap`")
 
 
-@dataclass(frozen=True, slots=True)
-class _WithoutEngines:
-    """Implement ``Nodes``, but refuse requests to the Engines of some nodes at once."""
-
-    nodes: Nodes
-    failed: Collection[str]
-
-    def run(self, node: str, command: str, stdin: str = "") -> Answer:
-        return self.nodes.run(node, command, stdin)
-
-    def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
-        return self.nodes.probe(node, function, arguments)
-
-    def request(self, node: str, request: HttpRequest) -> HttpResponse:
-        if request.socket and node in self.failed:
-            return HttpResponse(0, error=CONNECTION_REFUSED)
-        return self.nodes.request(node, request)
-
-
-def without_failed_engines(view: ClusterView) -> ClusterView:
-    """Return a view that does not wait for Engines that cannot start. Their sockets stay open."""
-    failed = set()
-
-    def ping(node: Node) -> tuple[()]:
-        if view.access.request(node.name, _PING).error == TIMED_OUT:
-            facts = ask(view, node, "examine", "docker")
-            if facts["reason"] or facts["files"]:
-                failed.add(node.name)
-        return ()
-
-    view.for_each(view.nodes, ping)
-    return replace(view, access=_WithoutEngines(view.access, failed)) if failed else view
-
-
 def trouble(view: ClusterView, node: Node, program: str) -> Trouble | None:
     """Return what is wrong with a program, or None if it answers. Raises NoAnswer."""
-    error = ""
-    if program == "docker":
-        swarm = None
-        with suppress(NoAnswer):
-            swarm = swarm_of(view, node)
-        if node.swarm == "manager" and _lacks_leader(swarm) and ask(view, node, "has_fatal_update"):
-            return Trouble(node, program, "", {}, FATAL_UPDATE, False)
-        if swarm is not None:
-            if swarm.get("LocalNodeState") != "error":
-                return None
-            error = str(swarm.get("Error") or "its state is 'error'")
-    elif not node.consul or consul_api.request(view, node, "/v1/status/leader").status:
+    return diagnose(node, program, snapshot.of(view, node, PARTS[program]))
+
+
+def diagnose(node: Node, program: str, state: NodeState) -> Trouble | None:
+    """Like ``trouble``, for a state that has been read."""
+    facts = state.docker if program == "docker" else state.consul
+    if facts.has_fatal_update:
+        return Trouble(node, program, "", {}, FATAL_UPDATE, False)
+    if not facts.folder:
         return None
-    facts = ask(view, node, "examine", program)
     return Trouble(
-        node,
-        program,
-        facts["folder"],
-        facts["files"],
-        error or facts["reason"],
-        facts["is_off"],
-        bool(error),
+        node, program, facts.folder, facts.files, facts.reason, facts.is_off, bool(facts.info)
     )
-
-
-def _lacks_leader(swarm: Mapping[str, Any] | None) -> bool:
-    """Return whether a manager may be between two crashes. systemd starts it again each time."""
-    if swarm is None:
-        return True
-    return bool(swarm.get("Error")) or swarm.get("LocalNodeState") in ("pending", "locked")
 
 
 @check("machine.programs", "Docker and Consul have not failed to start")
 def started(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
-        for program in ("docker", "consul"):
-            if (fault := trouble(view, node, program)) and (fault.reason or fault.files):
+        state = snapshot.of(view, node, *PARTS.values())
+        for program in PARTS:
+            if (fault := diagnose(node, program, state)) and (fault.reason or fault.files):
                 yield fault.finding(view)
 
     yield from view.for_each(view.nodes, check_node)
@@ -257,7 +192,7 @@ def disk(view: ClusterView) -> Iterator[Finding]:
 
 def full_disks(view: ClusterView, node: Node) -> Iterator[Finding]:
     """Yield a finding per full disk. Whatever frees space deletes something, so people decide."""
-    for row in ask(view, node, "full_disks", MIN_FREE_MIB):
+    for row in snapshot.of(view, node, "disks").full_disks:
         lack = f"only {row['free']} MiB of free space" if row["has_inodes"] else "no free inodes"
         largest = ", ".join(f"{path} takes {size} MiB" for size, path in row["largest"])
         choices = (

@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 
 from provision import grouping
-from provision.access import repairs
+from provision.access import repairs, snapshot
 from provision.access.view import CLUSTER, ClusterView, Finding, Node
 from provision.verify.checks import consul_api
 from provision.verify.checks.base import Check, check
@@ -22,15 +21,8 @@ def consul_version(view: ClusterView, node: Node) -> str:
 
 def consul_versions(view: ClusterView) -> dict[str, str]:
     """Return the version of each Consul agent that answers, by node name."""
-    versions: dict[str, str] = {}
-
-    def ask(node: Node) -> Iterator[Finding]:
-        with suppress(KeyError, TypeError):
-            versions[node.name] = consul_version(view, node)
-        return iter(())
-
-    view.for_each([node for node in view.nodes if node.consul], ask)
-    return versions
+    agents = {n: state.consul.info for n, state in snapshot.of_all(view, "consul_agent").items()}
+    return {name: str(info["Version"]) for name, info in agents.items() if "Version" in info}
 
 
 @check("consul.versions", "all nodes run the same version of Consul")
@@ -49,14 +41,10 @@ def consul(view: ClusterView) -> Iterator[Finding]:
 def docker(view: ClusterView) -> Iterator[Finding]:
     """Compare only nodes with the same system, because each Debian release has its own Engine."""
     systems: dict[str, dict[str, str]] = defaultdict(dict)
-
-    def ask(node: Node) -> Iterator[Finding]:
-        info = view.engine(node, "ask its Docker Engine").get("/info")
-        version = str(info.get("ServerVersion")).partition("+")[0]
-        systems[str(info.get("OperatingSystem"))][node.name] = version
-        return iter(())
-
-    view.for_each(view.nodes, ask)
+    for name, state in snapshot.of_all(view, "dockerd").items():
+        if info := state.docker.info:
+            version = str(info.get("ServerVersion")).partition("+")[0]
+            systems[str(info.get("OperatingSystem"))][name] = version
     for _, versions in sorted(systems.items()):
         if len({version.partition(".")[0] for version in versions.values()}) > 1:
             hint = (

@@ -9,7 +9,7 @@ import pytest
 from provision.cluster.commands.status import Explanations, NodeStatus, ask_nodes, repair
 from provision.verify.checks.base import Answer, ClusterView, Node
 from provision.verify.run import verify
-from tests.unit.fake_nodes import FakeNodes
+from tests.unit.fake_nodes import FakeNodes, snapshot
 
 NODES = [Node(name, "", "manager", "server") for name in ("n1", "n2")]
 
@@ -23,8 +23,8 @@ class SilentAgents(FakeNodes):
         )
         self._with_data = with_data
 
-    def run(self, node: str, command: str, stdin: str = "") -> Answer:
-        return Answer(0, "unused" if "raft" in command and node not in self._with_data else "", "")
+    def probe(self, node: str, function: str, arguments: list) -> Answer:
+        return snapshot(self, node, *arguments[2], is_unused=node not in self._with_data)
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from provision.cluster.commands.status import NodeStatus, ask_nodes
 from provision.verify.checks import consul, overlay, services, swarm, tls, versions
 from provision.verify.checks.base import Check
 from provision.verify.checks.consul_catalog import catalog
-from tests.unit.fake_nodes import FakeNodes
+from tests.unit.fake_nodes import FakeNodes, is_snapshot, snapshot
 from tests.unit.verify.test_checks import TOKENS, healthy
 
 CHECKS = (*consul.checks(TOKENS), *swarm.CHECKS, *services.CHECKS, *tls.CHECKS, *versions.CHECKS)
@@ -47,6 +47,8 @@ class CountedCluster:
         return self._count(self.api.run, node, command, stdin)
 
     def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        if is_snapshot(function, arguments):
+            return self._count(lambda parts: snapshot(self.api, node, parts), *arguments[2])
         return self._count(self.api.probe, node, function, arguments)
 
     def request(self, node: str, request: HttpRequest) -> HttpResponse:

@@ -1,0 +1,156 @@
+"""Read the state of nodes, with one request per node. Plans, `status`, checks and repairs use it.
+
+``provision.agent.survey`` reads the parts. Those that depend on a cluster's settings are
+interpreted in ``provision.cluster.survey``, and the others here.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, TypeVar, get_args
+
+from provision.access.view import (
+    Answer,
+    ClusterView,
+    Finding,
+    HttpRequest,
+    HttpResponse,
+    NoAnswer,
+    Node,
+    Nodes,
+)
+from provision.agent.survey import survey
+
+Result = TypeVar("Result")
+Part = Literal["dockerd", "consul_agent", "disks", "interfaces"]
+
+MIN_FREE_MIB = 256
+"""Minimum free disk space in MiB for images, logs and Raft."""
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """Docker or Consul on a node. The fields from ``folder`` on describe one that does not work.
+
+    Parameters:
+        info: the Engine's ``/info``, or the agent's ``Config``; empty if it does not tell.
+        error: why it does not answer at all.
+        folder: the node's copy of the cluster's state.
+        files: the cure of each damaged file; see ``provision.agent.start_files``.
+        reason: the program's own error, if it has failed.
+        is_off: whether it neither runs nor is about to.
+        is_unused: whether Consul neither runs nor has data.
+        has_fatal_update: whether a stored update of a service crashes Docker.
+    """
+
+    is_installed: bool = True
+    info: Mapping[str, Any] = field(default_factory=dict)
+    error: str = ""
+    folder: str = ""
+    files: Mapping[str, str] = field(default_factory=dict)
+    reason: str = ""
+    is_active: bool = False
+    is_off: bool = False
+    is_unused: bool = False
+    has_fatal_update: bool = False
+
+    @property
+    def swarm(self) -> Mapping[str, Any]:
+        return self.info.get("Swarm") or {}
+
+
+@dataclass(frozen=True, slots=True)
+class NodeState:
+    """How a node is doing, with a field per ``Part``. Those that were not read are empty."""
+
+    docker: Program
+    consul: Program
+    full_disks: Sequence[Mapping[str, Any]]
+    stale_interfaces: Sequence[str]
+
+    @classmethod
+    def parse(cls, answer: Mapping[str, Any]) -> NodeState:
+        return cls(
+            Program(**answer.get("dockerd", {})),
+            Program(**answer.get("consul_agent", {})),
+            list(answer.get("disks", ())),
+            list(answer.get("interfaces", ())),
+        )
+
+
+def read(
+    view: ClusterView, node: Node, parts: Mapping[str, Any], parse: Callable[[Any], Result]
+) -> Result:
+    """Request parts, each with its settings, and parse the answer. Raises NoAnswer."""
+    action = "report its state"
+    try:
+        return parse(view.call(node, survey, parts, action=action))
+    except (AttributeError, LookupError, TypeError, ValueError) as error:
+        raise NoAnswer.for_action(action, node, f"its answer cannot be read: {error!r}") from None
+
+
+def gather(
+    view: ClusterView, nodes: Sequence[Node], read_node: Callable[[Node], Result]
+) -> tuple[dict[str, Result], dict[str, Finding]]:
+    """Read nodes in parallel. Return the results in their order, and the failures, by name."""
+    results, failures = {}, {}
+
+    def ask(node: Node) -> tuple[()]:
+        try:
+            results[node.name] = read_node(node)
+        except NoAnswer as error:
+            failures[node.name] = error.finding
+        return ()
+
+    view.for_each(nodes, ask)
+    return {node.name: results[node.name] for node in nodes if node.name in results}, failures
+
+
+def of(view: ClusterView, node: Node, *parts: Part) -> NodeState:
+    """Return parts of a node's state. Only a frozen view does not ask again. Raises NoAnswer."""
+    if isinstance(view.access, _Frozen) and node.name in view.access.states:
+        return view.access.states[node.name]
+    headers = {"X-Consul-Token": view.consul.management} if view.consul else {}
+    settings = {
+        "dockerd": {"is_manager": node.swarm == "manager"},
+        "consul_agent": {"headers": headers},
+        "disks": {"least_mib": MIN_FREE_MIB},
+    }
+    wanted = [part for part in parts if node.consul or part != "consul_agent"]
+    return read(view, node, {part: settings.get(part, {}) for part in wanted}, NodeState.parse)
+
+
+def of_all(view: ClusterView, *parts: Part) -> dict[str, NodeState]:
+    """Return parts of the state of each node that answers, by name."""
+    return gather(view, view.nodes, lambda node: of(view, node, *parts))[0]
+
+
+def frozen(view: ClusterView) -> ClusterView:
+    """Read all parts once, and return a view in which checks see that state. It cannot wait."""
+    return replace(view, access=_Frozen(view.access, of_all(view, *get_args(Part))))
+
+
+@dataclass(frozen=True, slots=True)
+class _Frozen:
+    """Implement ``Nodes``. Answer ``/info`` from the snapshot, and wait for no silent program."""
+
+    nodes: Nodes
+    states: Mapping[str, NodeState]
+
+    def run(self, node: str, command: str, stdin: str = "") -> Answer:
+        return self.nodes.run(node, command, stdin)
+
+    def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        return self.nodes.probe(node, function, arguments)
+
+    def request(self, node: str, request: HttpRequest) -> HttpResponse:
+        state = self.states.get(node)
+        if state and (request.socket or request.url.startswith("http://127.0.0.1:8500/")):
+            program = state.docker if request.socket else state.consul
+            if program.error:
+                return HttpResponse(0, error=program.error)
+            if program.info and request.url == "http://localhost/info":
+                return HttpResponse(200, json.dumps(program.info))
+        return self.nodes.request(node, request)

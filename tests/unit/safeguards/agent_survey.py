@@ -1,0 +1,24 @@
+"""Simulate the snapshot of a node."""
+
+import json
+
+from provision.agent.engine_api import EngineError
+from provision.errors import MachineError
+
+
+def survey(lab, machine, parts):
+    answer = lab._module(machine, "probe", {"function": "survey", "arguments": [parts]})["answer"]
+    if "dockerd" in parts:
+        answer["dockerd"] = _get(lab, machine, "http://localhost/info", "/var/run/docker.sock")
+    if "consul_agent" in parts:
+        agent = _get(lab, machine, "http://127.0.0.1:8500/v1/agent/self", None)
+        answer["consul_agent"] = agent | {"info": agent.get("info", {}).get("Config", {})}
+    return answer
+
+
+def _get(lab, machine, url, socket):
+    request = {"url": url, "method": "GET", "body": None, "headers": {}, "unix_socket": socket}
+    try:
+        return {"info": json.loads(lab._module(machine, "uri", request)["content"])}
+    except (EngineError, MachineError, OSError, KeyError):
+        return {"error": "connection refused"}
