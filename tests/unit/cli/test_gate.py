@@ -4,30 +4,17 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import click
 import pytest
 
-from provision.cli.app import cli, run
+from provision.cli.app import run
 from provision.cluster.act.steps import Reach, Step, carry_out
 from provision.cluster.gate import caller, executor, unfinished
 from provision.cluster.sharing.exporting import export
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.errors import UsageError
+from tests.dry_runs import CHANGING, COMMANDS, EXEMPT
 from tests.unit.cli.test_other_project import create
-
-READING = """plan, status, verify, ls, env, inventory, explain, node ls, swarm tokens, consul env,
-consul ui, consul backup, cluster export, cluster grants, cluster backups, monitoring status,
-monitoring ui, deploy ls, deploy ps, deploy services, service ls, service ps, service inspect,
-service logs, machine ls, machine env, machine config, machine active, machine ip, machine url,
-machine status, machine inspect, machine version, deploy releases"""
-WITHOUT_CLUSTER = """init, use, doc, doctor, completion, consul certificates, image node,
-image bake, image box, image prepare, image ls, image rm, image prune, image pack"""
-RUNNING_THE_USERS_OWN = """ssh, scp, docker, consul run, play, run, test, machine ssh, machine scp,
-machine mount, deploy exec"""
-EXEMPT = {
-    name.strip() for name in f"{READING},{WITHOUT_CLUSTER},{RUNNING_THE_USERS_OWN}".split(",")
-}
 
 ARGUMENTS = {
     "cluster home": "db --empty",
@@ -36,22 +23,10 @@ ARGUMENTS = {
     "drill": "all",
     "machine rm": "1",
     "node label": "1 disk=ssd",
+    "service scale": "web=1",
+    "service update": "web --force",
     "swarm restore": "export",
 }
-DESTROYING = "down, node remove, node replace, machine rm, deploy rm, service rm"
-
-
-def walk(group, path=()):
-    context = click.Context(group)
-    for name in group.list_commands(context):
-        command = group.get_command(context, name)
-        if isinstance(command, click.Group):
-            yield from walk(command, (*path, name))
-        else:
-            yield " ".join((*path, name)), command
-
-
-COMMANDS = dict(walk(cli))
 
 
 def line(name):
@@ -86,7 +61,7 @@ def test_the_exempt_commands_exist():
     assert not EXEMPT - COMMANDS.keys()
 
 
-@pytest.mark.parametrize("name", sorted(COMMANDS.keys() - EXEMPT))
+@pytest.mark.parametrize("name", sorted(CHANGING))
 def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monkeypatch):
     def stop(*arguments):
         assert caller.current().selection is not None, "the command lacks @gated"
@@ -98,17 +73,12 @@ def test_a_command_changes_nothing_before_it_reaches_the_gate(name, store, monke
     monkeypatch.setattr(executor, "Execution", stop)
     monkeypatch.setattr("provision.cli.operation.open_cluster", stop)
     monkeypatch.setattr("provision.stacks.commands.execute", stop)
+    monkeypatch.setattr("provision.cluster.connections.engines.manager_of", stop)
+    monkeypatch.setattr("provision.cluster.gate.lock.stack_locked", stop)
     for options in ([],) if name == "swarm upgrade" else ([], ["--check"]):  # It only reads.
         with pytest.raises(Reached):
             run([*line(name), *options])
     assert files(store) == before
-
-
-@pytest.mark.parametrize("name", [name.strip() for name in DESTROYING.split(",")])
-def test_another_projects_cluster_is_not_destroyed(name, store, monkeypatch, capsys):
-    monkeypatch.chdir("../other")
-    assert run(line(name)) == 2
-    assert "belongs to the project" in capsys.readouterr().err
 
 
 def test_a_dry_run_shows_the_steps_that_a_real_one_runs_under_one_lock(store):

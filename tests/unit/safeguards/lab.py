@@ -116,12 +116,16 @@ class Lab:
             machine.write(MARK[1:], ownership.new_mark(cluster, name, {"swarm": "own"}).dump())
         self._join(cluster)
 
+    def attempt(self, line):
+        """Run a command line, and return its exit code and output."""
+        with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
+            return run(shlex.split(line)), output.getvalue()
+
     def run(self, line, code=0):
         """Run a command line, require an exit code, and return the output."""
-        with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
-            actual = run(shlex.split(line))
-        assert actual == code, output.getvalue()
-        return output.getvalue()
+        actual, output = self.attempt(line)
+        assert actual == code, output
+        return output
 
     def refuse(self, line, reason, code=2):
         """Require that a command fails for a reason, and changes nothing."""
@@ -395,29 +399,14 @@ class Lab:
         self.happen(f"{machine.name} {module} {args}")
         result = {"changed": True}
         match module, args:
+            case "uri", {"url": url} if url.endswith("/v1/operator/raft/configuration"):
+                return {"status": 200, "content": '{"Servers": []}'}
             case "uri", _:
                 return (
                     {"status": 200}
                     if "acl/token/self" in args["url"]
                     else {"msg": "Connection refused"}
                 )
-            case "probe", {"function": "survey", "arguments": [parts]}:
-                owner = {"mark": machine.read(MARK[1:]), "swarm": bool(machine.swarm)}
-                folders = list(filter(machine.rows, parts.get("folders", {}).get("paths", ())))
-                engine = engine_survey.read()[0] if "engine" in parts else {}
-                return {
-                    "answer": {
-                        "host_name": machine.name,
-                        "owner": owner if "owner" in parts else {},
-                        "folders": folders,
-                        "engine": engine,
-                    }
-                }
-            case "probe", {"function": "data", "arguments": ["existing", [paths]]}:
-                return {"answer": [path for path in paths if machine.path(path).exists()]}
-            case "probe", {"function": "data", "arguments": ["rename_volume", [old, new, labels]]}:
-                with machine.following(old, new):
-                    return {"answer": data.rename_volume(old, new, labels)}
             case "probe", {"function": name, "arguments": arguments}:
                 return {"answer": self._probe(machine, name, json.loads(json.dumps(arguments)))}
             case "shell" | "command", _:
@@ -433,12 +422,17 @@ class Lab:
             case "docker_node", _:
                 row = machine.swarm.rows["nodes"][args["hostname"]]
                 row["Spec"] = docker_node.changed_spec(row["Spec"], defaultdict(str, args))
+                result["node"] = row
             case "docker_swarm", {"state": "absent"}:
                 machine.leave()
             case "docker_swarm", {"state": "remove"}:
                 del machine.swarm.rows["nodes"][args["node_id"]]
             case "docker_swarm" | "docker_swarm_info", _:
-                result["swarm_unlock_key"] = "SWMKEY-1-simulated"
+                spec = machine.swarm.spec if machine.swarm else {}
+                if "autolock_managers" in args:
+                    spec["EncryptionConfig"] = {"AutoLockManagers": args["autolock_managers"]}
+                is_locked = spec.get("EncryptionConfig", {}).get("AutoLockManagers")
+                result["swarm_unlock_key"] = "SWMKEY-1-simulated" if is_locked else None
             case _:
                 raise MachineError(f"{module} is not simulated")
         self.sleep(0)
@@ -446,6 +440,23 @@ class Lab:
 
     def _probe(self, machine, name, arguments):
         """Run a call of the agent. ``agent_MODULE.py`` beside this file simulates a module."""
+        match name, arguments:
+            case "survey", [parts]:
+                owner = {"mark": machine.read(MARK[1:]), "swarm": bool(machine.swarm)}
+                paths = parts.get("folders", {}).get("paths", ())
+                return {
+                    "host_name": machine.name,
+                    "owner": owner if "owner" in parts else {},
+                    "folders": list(filter(machine.rows, paths)),
+                    "engine": engine_survey.read()[0] if "engine" in parts else {},
+                }
+            case "data", ["existing", [paths]]:
+                return [path for path in paths if machine.path(path).exists()]
+            case "data", ["rename_volume", [old, new, labels]]:
+                with machine.following(old, new):
+                    return data.rename_volume(old, new, labels)
+            case "health", ["has_fatal_update", _]:
+                return False
         module, function, values = arguments if name == "call" else (name, None, None)
         with suppress(ModuleNotFoundError):
             stand_ins = import_module(f"tests.unit.safeguards.agent_{module.replace('.', '_')}")
@@ -489,7 +500,7 @@ class Lab:
     def _snapshot(self, remote, content):
         action = "inspect" if "inspect" in remote else "restore" if "PUT" in remote else "save"
         self.happen(f"consul {action}")
-        if action == "inspect" and not content.startswith(b"snapshot"):
+        if action == "inspect" and not content.startswith((b"snapshot", b"\x1f\x8b")):
             raise MachineError("the snapshot is damaged")
         if action == "restore":
             self.consul = content.partition(b"\n")[2]
@@ -497,13 +508,13 @@ class Lab:
 
     def _play(self, playbooks, inventory, options, subscribers, **_):
         for name in self.outdated if playbooks == ["install"] else ():
-            if options.extra_vars.get("docker_restart", True):
+            if options.extra_vars.get("docker_restart", True) and not options.check:
                 self.machines[name].restart_engine()
             result = {"ansible_facts": {NEEDS_RESTART: True}}
             for subscriber in (s for s in subscribers if isinstance(s, Outdated)):
                 subscriber(HostFinished(task_id=0, host=name, status="ok", result=result))
-        self.happen(f"play {playbooks[0]} {options.limit or 'all'}")
-        if playbooks == ["swarm"]:
+        self.happen(f"play {playbooks[0]} {options.limit or 'all'}{' --check' * options.check}")
+        if playbooks == ["swarm"] and not options.check:
             self._join(Cluster.open(self.store.root, next(iter(inventory.hosts)).partition("-")[0]))
         return SimpleNamespace(exit_code=0, recap={})
 

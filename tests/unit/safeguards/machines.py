@@ -20,7 +20,8 @@ from tests.unit.safeguards.swarm import KINDS, Swarm, refusal
 LOG = "var/lib/docker/swarm/raft/wal-v3-encrypted/0.wal"
 CERTIFICATE = "var/lib/docker/swarm/certificates/swarm-node.crt"
 
-_TOOLS = "bash cat cp cut df du find flock gzip head install ls mkdir mv rm sh stat tail tar touch"
+_TOOLS = """bash cat cp cut df du find flock grep gzip head install ls mkdir mv rm sh sort stat
+tail tar touch"""
 _SCRIPTS = {
     "docker": """echo "docker $*" >> calls
         case $1 in pause) echo "$*" > paused;; unpause) : > paused;;
@@ -55,6 +56,7 @@ class Container:
     is_running: bool = True
     stop_seconds: float = 5
     stops_at: float = math.inf
+    stops: int = 0
     environment: dict = field(default_factory=dict)
     moved: dict = field(default_factory=dict)
     """The volumes that have got the folders of its own, which it goes on writing to."""
@@ -107,7 +109,7 @@ class Container:
 
     def stop(self):
         self.write()
-        self.is_running = False
+        self.is_running, self.stops = False, self.stops + 1
 
     def describe(self, identity):
         mounts = [
@@ -145,7 +147,8 @@ class Machine:
         self.lab, self.name, self.index, self.address = lab, name, index, f"127.0.0.{index}"
         self.root = lab.folder / "machines" / name
         self.is_on = self.answers = True
-        self.swarm, self.node_id = None, ""
+        self.swarm, self.node_id, self.boots = None, "", 1
+        self.disk_id = secrets.token_hex(6)
         self.containers, self.images, self.untagged, self.volume_options = {}, {}, [], {}
         self.digests, self.store, self.volume_labels = {}, "overlay2", {}
         self.write("proc/mounts", "disk / ext4\n")
@@ -193,7 +196,10 @@ class Machine:
 
     def power(self, *, on):
         self.is_on = self.answers = on
-        self.containers.clear()
+        self.boots += on
+        self.containers = {i: c for i, c in self.containers.items() if not c.labels}
+        for container in self.containers.values():
+            container.is_running, container.stops = False, container.stops + 1
         self.lab.sleep(0)
 
     @property
@@ -348,6 +354,11 @@ class Machine:
                 }
             case ["swarm"]:
                 return {"Spec": self.swarm.spec}
+            case ["swarm", "init"] if is_manager and not self.swarm.has_leader:
+                self.swarm.has_leader = True
+                for container in self.containers.values():
+                    if container.labels:
+                        container.stop()
             case ["swarm", "init"]:
                 self.swarm = Swarm(self.lab.machines, self.read(LOG))
                 self.node_id = parse_identity(self.read(CERTIFICATE).encode()).node
@@ -385,6 +396,7 @@ class Machine:
                 }
             case ["containers", name, "start" | "restart"]:
                 self.containers[name].is_running = True
+                self.containers[name].stops += 1
                 self.containers[name].mount()
             case ["containers", name] if method == "DELETE":
                 del self.containers[name]
@@ -481,6 +493,19 @@ class Driver:
             for m in list(self.lab.machines.values())
             if m.name.startswith(cluster.name)
         ]
+
+    def start(self, cluster, name):
+        self.lab.happen(f"start {name}")
+        if not self.lab.machines[name].is_on:
+            self.lab.machines[name].power(on=True)
+        return self.endpoint(cluster, name)
+
+    def stop(self, cluster, name, *, kill=False):
+        self.lab.happen(f"{'kill' if kill else 'stop'} {name}")
+        self.lab.machines[name].power(on=False)
+
+    def logs(self, cluster, name, lines=20):
+        return ""
 
     def has_disk(self, cluster, name):
         return (self.lab.folder / "machines" / name).exists()

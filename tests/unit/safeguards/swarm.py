@@ -21,11 +21,12 @@ class Swarm:
     """The image ``broken`` never starts, and the image ``job`` completes at once.
 
     A task with the variable BROKEN fails, so that its update is paused or rolled back. Those whose
-    IDs are in ``forgotten`` get no node.
+    IDs are in ``forgotten`` get no node. It keeps its quorum until a test clears ``has_leader``.
     """
 
     def __init__(self, machines, saved=None):
         self.machines, self.spec, self.forgotten = machines, {}, set()
+        self.has_leader = True
         self.id, self.rows = json.loads(saved or "0") or (
             secrets.token_hex(6),
             {k: {} for k in KINDS},
@@ -57,6 +58,8 @@ class Swarm:
         return sorted(row["Spec"]["Name"] for row in self.rows[kind].values())
 
     def answer(self, method, parts, query, body):
+        if not self.has_leader:
+            raise refusal(503, "The swarm does not have a leader.")
         kind, *rest = parts
         if not rest:
             filters = query.get("filters", {}).items()
@@ -76,6 +79,7 @@ class Swarm:
         elif method == "POST":
             if query["version"] != row["Version"]["Index"]:
                 raise refusal(500, "update out of sequence")
+            body = row["PreviousSpec"] if query.get("rollback") == "previous" else body
             row.update(PreviousSpec=row["Spec"], Spec=body, Version={"Index": query["version"] + 1})
             row.pop("UpdateStatus", None)
             row["UpdatedAt"] = datetime.now(UTC).isoformat(timespec="microseconds")
@@ -96,6 +100,8 @@ class Swarm:
 
     def schedule(self):
         """Stop the tasks that must not run where they are, and start the missing ones."""
+        if not self.has_leader:
+            return
         members = {m.node_id: m for m in self.machines.values() if m.swarm is self and m.is_on}
         for identity, node in self.rows["nodes"].items():
             node["Status"] = {"State": "ready" if identity in members else "down"}
