@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from provision.waiting import attempts
 from tests import data_keepers
 from tests.data_keepers import lines_written, writer_node
-from tests.soak.cluster import SoakCluster, SoakFailure
+from tests.soak.cluster import SoakCluster, SoakFailure, wait_until
 from tests.soak.faults import LOST_MACHINE, PRUNED_MACHINE
 from tests.soak.model import KINDS, Operation, State
 
@@ -23,7 +21,6 @@ SERVICE, CONTAINER = "ledger", "diary"
 SETTINGS = {"max-concurrent-downloads": 7, "labels": ["owner=soak"]}
 """Keys of daemon.json that provision does not own."""
 
-TIMEOUT = 300.0
 
 _DAEMON_JSON = "/etc/docker/daemon.json"
 
@@ -103,7 +100,7 @@ class Belongings:
         home = self.soak.machine(HOME)
         update = f"docker service update --detach --no-resolve-image {SERVICE}"
         self._home(f"{update} --replicas 1 --constraint-add node.hostname=={home}")
-        _wait(lambda: writer_node(self._home, SERVICE) == home, f"{SERVICE} runs on {home}")
+        wait_until(lambda: writer_node(self._home, SERVICE) == home, f"{SERVICE} runs on {home}")
         self._home(f"{update} --constraint-rm node.hostname=={home}")
         volume = f"{SERVICE}_data"
         remove = (
@@ -112,7 +109,9 @@ class Belongings:
         )
         for number in range(1, state.nodes + 1):
             if number != HOME:
-                _wait(lambda n=number: not self.soak.on(n, remove), f"only {home} has {volume}")
+                wait_until(
+                    lambda n=number: not self.soak.on(n, remove), f"only {home} has {volume}"
+                )
 
     def _count(self, name: str) -> int:
         try:
@@ -126,9 +125,4 @@ class Belongings:
 
     def _wait_for_lines(self, name: str) -> None:
         before = self._count(name)
-        _wait(lambda: self._count(name) > before, f"{name} appends to its lines")
-
-
-def _wait(condition: Callable[[], bool], description: str) -> None:
-    if not any(condition() for _ in attempts(TIMEOUT, 1)):
-        raise SoakFailure(f"timed out after {TIMEOUT:g} s waiting until {description}")
+        wait_until(lambda: self._count(name) > before, f"{name} appends to its lines")

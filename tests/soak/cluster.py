@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -17,6 +17,7 @@ from typing import IO, TYPE_CHECKING
 from provision.cluster.cluster import Cluster
 from provision.transport.pool import SessionPool
 from provision.verify.checks.base import ClusterView
+from provision.waiting import attempts
 from tests.integration.command_line import provision
 
 if TYPE_CHECKING:
@@ -27,6 +28,9 @@ PROBE_IMAGE_PLAYBOOK = Path(__file__).parents[2] / "playbooks" / "verify.yml"
 
 COMMAND_TIMEOUT = 1800
 """Timeout of a command in seconds."""
+
+TIMEOUT = 300.0
+"""Seconds to wait for a condition."""
 
 KILL_TIMEOUT = 120
 """Seconds within which a command has to end after a signal."""
@@ -47,6 +51,11 @@ class RunningCommand:
     process: subprocess.Popen[str]
     output: IO[str]
     began: float
+
+    def printed(self) -> str:
+        """Return the output so far, without moving the position at which the command writes."""
+        file = self.output.fileno()
+        return os.pread(file, os.fstat(file).st_size, 0).decode(errors="replace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +117,7 @@ class SoakCluster:
         self.durations[" ".join(arguments)] = time.monotonic() - began
         return output
 
-    def start(self, *arguments: str) -> RunningCommand:
+    def start(self, *arguments: str, workspace: Path | None = None) -> RunningCommand:
         """Start a ``provision`` command in its own process group, as a terminal does."""
         output = tempfile.TemporaryFile("w+", errors="replace")  # noqa: SIM115 - `finish` closes it
         process = subprocess.Popen(
@@ -118,7 +127,9 @@ class SoakCluster:
             stdout=output,
             stderr=subprocess.STDOUT,
             text=True,
-            env=dict(os.environ, NO_COLOR="1"),
+            env=dict(
+                os.environ, NO_COLOR="1", **({"PROVISION_DIR": str(workspace)} if workspace else {})
+            ),
             start_new_session=True,
         )
         return RunningCommand(arguments, process, output, time.monotonic())
@@ -126,11 +137,18 @@ class SoakCluster:
     def finish(self, running: RunningCommand, note: str = "") -> tuple[int, str]:
         """Wait for a started command, and return its exit code and its output."""
         code = running.process.wait(COMMAND_TIMEOUT)
-        running.output.seek(0)
-        output = running.output.read()
+        output = running.printed()
         running.output.close()
         self._write_log([*self.command, *running.arguments], output, running.began, code, note)
         return code, output
+
+    def succeed(self, running: RunningCommand) -> str:
+        """Wait for a started command, and return its output. Raises SoakFailure if it fails."""
+        code, output = self.finish(running)
+        if code:
+            command = " ".join(running.arguments)
+            raise SoakFailure(f"{command}: exit code {code}\n{_last_lines(output)}")
+        return output
 
     def on(self, number: int | None, command: str) -> str:
         """Run a shell command on a node as root and return its output.
@@ -202,9 +220,7 @@ class SoakCluster:
                 running, f"{kill.signal} after {seconds:.1f} s, ended after {seconds_to_exit:.1f} s"
             )
             return True
-        code, output = self.finish(running)
-        if code:
-            raise SoakFailure(f"{' '.join(arguments)}: exit code {code}\n{_last_lines(output)}")
+        self.succeed(running)
         self.durations[" ".join(arguments)] = time.monotonic() - running.began
         return False
 
@@ -215,6 +231,11 @@ class SoakCluster:
         with self.log.open("a") as log:
             log.write(f"\n$ {' '.join(arguments[2:])}\n{output}")
             log.write(f"({seconds:.1f} s, exit code {code}{', ' if note else ''}{note})\n")
+
+
+def wait_until(condition: Callable[[], bool], description: str) -> None:
+    if not any(condition() for _ in attempts(TIMEOUT, 1)):
+        raise SoakFailure(f"timed out after {TIMEOUT:g} s waiting until {description}")
 
 
 def _last_lines(output: str) -> str:

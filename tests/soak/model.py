@@ -10,6 +10,9 @@ from tests.soak.faults import FAULTS
 SERVICES = ("red", "green", "blue")
 """The names of the services."""
 
+IMPORTED = " (imported)"
+"""Ends the subject of an overlap whose deployment comes from an imported workspace."""
+
 MAX_REPLICAS = 4
 """The maximum number of replicas per service."""
 
@@ -86,7 +89,7 @@ class Operation:
     Parameters:
         kind: a key of ``KINDS``.
         node: the number of the affected node, if there is a single one.
-        subject: the name of a service, drill, component or fault.
+        subject: the name of a service, drill, component, fault or overlap.
         count: the new number of replicas or nodes, or the size of Docker's logs.
         kill: a signal for the controller during the operation, which is then repeated.
     """
@@ -215,6 +218,16 @@ def _faults(state: State) -> list[Operation]:
     ]
 
 
+def _overlaps(kind: str, *subjects: str, **fields: int | None) -> list[Operation]:
+    """Return each overlap for both workspaces that can deploy."""
+    return [Operation(kind, subject=s + end, **fields) for s in subjects for end in ("", IMPORTED)]
+
+
+def _overlapped_shrink(state: State) -> list[Operation]:
+    overlaps = _overlaps("overlap shrink", "locked", "planning", count=state.nodes - 1)
+    return overlaps if _shrink(state) else []
+
+
 KINDS: Mapping[str, Kind] = {
     "grow": Kind(4, _grow, _after_resize, killable=True),
     "shrink": Kind(4, _shrink, _after_resize, killable=True),
@@ -261,6 +274,18 @@ KINDS: Mapping[str, Kind] = {
         disrupts=True,
     ),
     "node drill": Kind(2, _node_drills, disrupts=True),
+    "upgrade": Kind(3, _on_each_node("upgrade"), killable=True),
+    "overlap": Kind(
+        9,
+        lambda state: _overlaps(
+            "overlap", "backup", "deployment", "killed holder", "frozen holder"
+        ),
+    ),
+    # Node 1 stays up, because a deployment needs an answer from its manager before it can wait.
+    "overlap restart": Kind(
+        3, lambda state: _overlaps("overlap restart", "machine", node=2), disrupts=True
+    ),
+    "overlap shrink": Kind(8, _overlapped_shrink, _after_resize),
     "fault": Kind(25, _faults, disrupts=True),
 }
 """All kinds of operations by name."""

@@ -15,6 +15,7 @@ from tests.soak import stack
 from tests.soak.cluster import PROBE_IMAGE_PLAYBOOK, SoakCluster, SoakFailure
 from tests.soak.faults import FAULTS
 from tests.soak.model import Operation, Service, State
+from tests.soak.overlaps import overlap
 
 SETTLE_TIMEOUT = 600.0
 """Seconds within which the cluster has to be healthy again after an operation."""
@@ -249,6 +250,10 @@ _OPERATIONS: Mapping[str, Callable[[SoakCluster, Operation, State], object]] = {
         operation.subject, "backup", str(soak.folder / f"{operation.subject}-{time.time():.0f}")
     ),
     "bootstrap": lambda soak, operation, state: soak.run("bootstrap"),
+    "upgrade": lambda soak, operation, state: soak.run(
+        "node", "upgrade", "--yes", str(operation.node)
+    ),
+    **dict.fromkeys(("overlap", "overlap restart", "overlap shrink"), overlap),
     "drill": _drill,
     "node drill": _drill,
     "fault": lambda soak, operation, state: FAULTS[operation.subject].cause(

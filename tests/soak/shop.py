@@ -12,7 +12,7 @@ from tests.soak.faults import LOST_MACHINE
 from tests.soak.model import Operation, State
 
 SERVICE = "shop_db"
-_BACKUPS = ("--repository", "backups", "--password-file", "password")
+BACKUPS = ("--repository", "backups", "--password-file", "password")
 
 
 @dataclass
@@ -54,7 +54,7 @@ class Shop:
         if not self.is_doomed:
             raise SoakFailure("the database has lost its home")
         self.customer.acknowledged = self.saved
-        self.soak.run("cluster", "restore", "--service", SERVICE, "--yes", *_BACKUPS)
+        self.soak.run("cluster", "restore", "--service", SERVICE, "--yes", *BACKUPS)
         return True
 
     def rebuild(self) -> None:
@@ -62,7 +62,7 @@ class Shop:
         self._back_up()
         self.soak.run("down", "--yes")
         self.customer.acknowledged = self.saved
-        self.soak.run("cluster", "restore", "--yes", *_BACKUPS)
+        self.soak.run("cluster", "restore", "--yes", *BACKUPS)
         self.check()
 
     def check(self) -> str:
@@ -73,4 +73,4 @@ class Shop:
 
     def _back_up(self) -> None:
         self.saved = set(self.customer.acknowledged)
-        self.soak.run("cluster", "backup", *_BACKUPS)
+        self.soak.run("cluster", "backup", *BACKUPS)

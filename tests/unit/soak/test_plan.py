@@ -62,7 +62,7 @@ def test_the_number_of_nodes_stays_within_the_limits(seed: int, start: State) ->
 def test_managers_are_never_removed(seed: int, start: State) -> None:
     operations = plan(seed, 50, start)
     for operation in operations:
-        if operation.kind == "shrink":
+        if operation.kind.endswith("shrink"):
             assert operation.count is not None
             assert operation.count >= start.limits.managers
 
@@ -119,6 +119,23 @@ def test_every_kind_of_operation_is_chosen() -> None:
     start = State(Limits(), 3)
     chosen_kinds = {operation.kind for seed in range(20) for operation in plan(seed, 50, start)}
     assert chosen_kinds == set(KINDS)
+
+
+def test_an_overlapped_removal_needs_a_spare_node_and_removes_it() -> None:
+    start, step = State(Limits(), 3), "overlap shrink planning (imported) to 3"
+    operations = parse(["grow to 4", "upgrade node 4", "drain node 4", step], start)
+    assert states(start, operations)[-1] == start
+    with pytest.raises(ValueError, match="is not possible"):
+        parse([step], start)
+
+
+def test_every_overlap_is_chosen_for_both_workspaces_and_gets_no_further_kill() -> None:
+    kinds = ["grow", *(kind for kind in KINDS if kind.startswith("overlap"))]
+    overlaps = [o for o in plan(1, 300, State(Limits(), 3), kinds) if o.kind != "grow"]
+    subjects = "backup, deployment, killed holder, frozen holder, machine, locked, planning"
+    assert {(o.subject, o.kill) for o in overlaps} == {
+        (subject + end, None) for subject in subjects.split(", ") for end in ("", " (imported)")
+    }
 
 
 def test_every_fault_is_caused_once_before_one_is_repeated() -> None:
