@@ -189,12 +189,17 @@ def _anonymous_volumes(container: Mapping[str, Any]) -> List[Dict[str, Any]]:
 
 
 def _write(record: Mapping[str, Any]) -> None:
-    os.makedirs(os.path.dirname(RECORD), exist_ok=True)
-    with open(RECORD + ".new", "w", encoding="utf-8") as file:
-        json.dump(record, file)
+    write_file(RECORD, json.dumps(record))
+
+
+def write_file(path: str, text: str) -> None:
+    """Replace a file without secrets, so that it is whole even after a power cut."""
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path + ".new", "w", encoding="utf-8") as file:
+        file.write(text)
         file.flush()
         os.fsync(file.fileno())
-    os.replace(RECORD + ".new", RECORD)
+    os.replace(path + ".new", path)
 
 
 STEPS: Dict[str, Callable[..., Any]] = {

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -16,11 +18,10 @@ from provision.cli.operation import (
     gated,
     open_cluster,
     open_operation,
-    single_step,
 )
 from provision.cli.output import progress, steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Action, Step, describe
 from provision.cluster.survey.changes import Effect
 
 role_argument = click.argument(
@@ -35,6 +36,17 @@ def command() -> None:
 
     `provision node` manages its nodes.
     """
+
+
+def _change(
+    ctx: click.Context, planner: Callable[..., Sequence[Action[Any]]], *request: Any
+) -> Any:
+    from provision.cluster.operation import SwarmOperation
+
+    def plan(operation: SwarmOperation) -> list[Step]:
+        return [step.bound(operation, terminal_only=True) for step in planner(operation, *request)]
+
+    return change_cluster(ctx, SwarmOperation, plan)
 
 
 @command.command("tokens")
@@ -78,12 +90,9 @@ def rotate_tokens(ctx: click.Context, /, role: str) -> None:
 
     Nodes that have joined stay in the swarm. `provision swarm tokens --show` prints the new tokens.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.credentials import ROLES, rotate_tokens
+    from provision.cluster.swarm.commands import RotateTokens, plan_update
 
-    roles = ROLES if role == "both" else [role]
-    plan = single_step(f"replace the join tokens: {', '.join(roles)}", rotate_tokens, roles)
-    change_cluster(ctx, SwarmOperation, plan)
+    _change(ctx, plan_update, RotateTokens() if role == "both" else RotateTokens([role]))
 
 
 @command.command("rotate-ca")
@@ -96,11 +105,9 @@ def rotate_ca(ctx: click.Context, /) -> None:
     Waits until every node has a new certificate. Services are not interrupted. The join tokens
     change as well. Refuses if a node does not respond.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.credentials import rotate_authority
+    from provision.cluster.swarm.commands import plan_authority
 
-    plan = single_step("replace the swarm's certificate authority", rotate_authority)
-    change_cluster(ctx, SwarmOperation, plan)
+    _change(ctx, plan_authority)
 
 
 @command.command("autolock")
@@ -117,11 +124,9 @@ def autolock(ctx: click.Context, /, state: str) -> None:
     Warning: while autolock is on, `provision recover swarm` is impossible, and new backups cannot
     be restored. Take a backup before you turn it on.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.autolock import declare
+    from provision.cluster.swarm.commands import SetAutolock, plan_update
 
-    plan = single_step(f"turn autolock {state}", declare, state == "on")
-    change_cluster(ctx, SwarmOperation, plan)
+    _change(ctx, plan_update, SetAutolock(state == "on"))
     secrets = open_cluster(ctx).store.secrets
     click.echo(f"autolock is {state}")
     if state == "on":
@@ -139,13 +144,9 @@ def autolock(ctx: click.Context, /, state: str) -> None:
 @gated
 def unlock(ctx: click.Context, /) -> None:
     """Unlock managers that have restarted."""
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.restart import unlock_and_repair
+    from provision.cluster.swarm.commands import plan_unlock
 
-    def plan(operation: SwarmOperation) -> list[Step]:
-        return [Step("unlock managers", partial(unlock_and_repair, operation), repairs=True)]
-
-    if not change_cluster(ctx, SwarmOperation, plan):
+    if not _change(ctx, plan_unlock):
         click.echo("no manager is locked")
 
 
@@ -160,16 +161,9 @@ def unlock_key(ctx: click.Context, /, rotate: bool, show: bool) -> None:
 
     Old keys are kept, because a manager that is down during the rotation still needs one.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm import autolock
+    from provision.cluster.swarm.commands import plan_key
 
-    def plan(operation: SwarmOperation) -> list[Step]:
-        rotation = Step("replace the unlock key", partial(autolock.rotate, operation))
-        saving = Step("save the unlock key", partial(autolock.save_key, operation))
-        return [rotation, saving] if rotate else [saving]
-
-    if (key := change_cluster(ctx, SwarmOperation, plan)) is None:
-        raise autolock.autolock_is_off()
+    key = _change(ctx, plan_key, rotate)
     click.echo(key if show else f"{key[:12]}…")
 
 
@@ -195,39 +189,35 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
 
     If the upgrade of a node fails, fix the cause and run this command again to continue.
     """
+    from provision.access.swarm import answering_manager, members
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm import upgrade as upgrades
-    from provision.cluster.swarm.upgrade import format_changes
+    from provision.cluster.swarm.upgrade import available, swarm_steps
 
-    def upgrading(operation: SwarmOperation) -> list[Step]:
-        plan = upgrades.plan(operation)
-        table(
-            ("NODE", "ROLE", "DOCKER", "CHANGES"),
-            [
-                (
-                    step.node.name,
-                    step.role,
-                    step.engine,
-                    f"started; {format_changes(step.changes)}"
-                    if step.is_started
-                    else format_changes(step.changes),
-                )
-                for step in plan
-            ],
-        )
+    header, shown = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
+    plan = partial(swarm_steps, keep_backup=not no_backup, force=force)
+
+    def show_and_plan(operation: SwarmOperation) -> Sequence[Action[Any]]:
+        upgrades = available(operation)
+        if (rows := [upgrade.row() for upgrade in upgrades]) != shown:
+            shown[:] = rows
+            table(header, rows)
+            click.echo()
+        return plan(operation, upgrades)
+
+    if not check:
+        _change(ctx, show_and_plan)
+    # This needs no lock, and works on an imported cluster.
+    with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
         if check:
-            return []
-        click.echo()
-        run = partial(upgrades.upgrade, operation, plan, keep_backup=not no_backup, force=force)
-        return [Step("upgrade Docker on one node at a time", run, repairs=True)]
-
-    if check:  # This needs no lock, and works on an imported cluster.
-        with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
-            upgrading(operation)
-        return
-    versions = change_cluster(ctx, SwarmOperation, upgrading)
-    click.echo()
-    table(("NODE", "DOCKER"), sorted(versions.items()))
+            upgrades = available(operation)
+            try:
+                describe([step.bound(operation) for step in plan(operation, upgrades)], click.echo)
+            finally:
+                table(header, [upgrade.row() for upgrade in upgrades])
+        else:
+            entries = members(operation.view, answering_manager(operation.view))
+            click.echo()
+            table(("NODE", "DOCKER"), sorted((entry.name, entry.engine) for entry in entries))
 
 
 @command.command("backup")
@@ -261,17 +251,10 @@ def backup(
 
     A backup that is taken while autolock is on cannot be restored.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.backup import About, save
+    from provision.cluster.swarm.backup import plan
 
     vault = vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
-
-    def run(operation: SwarmOperation) -> About:
-        manager = operation.cluster.node(node) if node else None
-        return save(operation, file, node=manager, vault=vault)
-
-    plan = single_step(f"copy the state of a manager to {file}", run)
-    summary = change_cluster(ctx, SwarmOperation, plan)
+    summary = _change(ctx, plan, file, node, vault)
     for line in summary.lines():
         click.echo(line)
     encryption = "encrypted" if vault else "not encrypted"

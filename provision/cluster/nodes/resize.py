@@ -7,20 +7,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from provision.access.view import ClusterView
+from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
 from provision.cluster.credentials import docker_tls
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.operation import PRECHECK_TIMEOUT, SETTLE_TIMEOUT, Operation
+from provision.cluster.operation import PRECHECK_TIMEOUT, Operation
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
+from provision.cluster.swarm import rolling
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.placement import look_at
-from provision.cluster.swarm.restart import in_restart_order, out_of_service, resume
-from provision.errors import MachineError, UsageError
+from provision.cluster.swarm.restart import resume
+from provision.cluster.swarm.restart_steps import AwaitChecks, Maintain
+from provision.errors import UsageError
 from provision.machines.composite import CompositeDriver
 from provision.machines.docker.limits import require_memory
 from provision.machines.driver import Machine, MachineState, Progress, ResizingDriver
@@ -106,6 +108,27 @@ def apply(cluster: Cluster, names: Collection[str], progress: Progress) -> None:
             progress(name, "resized")
 
 
+@dataclass(frozen=True, slots=True)
+class Resize(Action[Operation]):
+    """Stop a machine that is out of service, and start it with its declared size."""
+
+    node: str
+
+    def describe(self) -> str:
+        return "restart it with its new size"
+
+    def run(self, operation: Operation, /) -> None:
+        cluster = operation.cluster
+        operation.progress(f"{self.node}: shutting down")
+        operation.sessions.reset(cluster.target(self.node))
+        cluster.driver.stop(cluster.spec, self.node)
+        apply(cluster, [self.node], lambda machine, line: None)
+        operation.progress(f"{self.node}: starting with its new size")
+        cluster.start_machine(self.node)
+        cluster.save()
+        operation.progress(f"note: {self.node}: resized")
+
+
 def apply_with_restarts(
     operation: Operation, names: Collection[str], *, new: Collection[str], wait: float
 ) -> None:
@@ -123,45 +146,24 @@ def apply_with_restarts(
         NoAnswer: a node does not answer.
     """
     cluster = operation.cluster
-    unfinished = interrupted(operation.view)
-    if resized := [node.name for node in unfinished if node.name not in names]:
+    unfinished = {node.name for node in interrupted(operation.view)}
+    if resized := unfinished.difference(names):
         resume(operation, resized)
     if not names:
         return
-    checks = _passing_checks(operation, new)
-    nodes = [cluster.node(name) for name in names]
-    for node in in_restart_order(nodes, look_at(operation, names), unfinished):
-        with out_of_service(operation, node, wait=wait):
-            operation.progress(f"{node.name}: shutting down")
-            operation.sessions.reset(cluster.target(node.name))
-            cluster.driver.stop(cluster.spec, node.name)
-            apply(cluster, [node.name], lambda machine, line: None)
-            operation.progress(f"{node.name}: starting with its new size")
-            cluster.start_machine(node.name)
-            cluster.save()
-        operation.progress(f"note: {node.name}: resized")
-        for check in checks:
-            operation.progress(f"waiting: {check.description}")
-            if findings := check.settle(_view_without(operation, new), SETTLE_TIMEOUT):
-                raise MachineError(
-                    f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after this node's restart:"
-                    + "".join(f"\n  {finding}" for finding in findings),
-                    host=node.name,
-                    hint="run `provision status` for details; once it passes, run the same "
-                    "command again for the remaining machines",
-                )
+    recovery = AwaitChecks(_passing_checks(operation, new), ignored=new)
+    survey = look_at(operation, cluster.endpoints.keys() - new)
+    steps = [Maintain(name, [Resize(name)], wait=wait) for name in names]
+    for step in rolling.plan(rolling.Snapshot(survey, unfinished - resized), steps, [recovery]):
+        step.run(operation)
     docker_tls.ensure(cluster)  # A machine may have another address now.
 
 
 def _passing_checks(operation: Operation, new: Collection[str]) -> list[Check]:
     """Return the checks that pass. Machines that have just started get time to rejoin."""
+    view = replace(operation.view, nodes=[n for n in operation.view.nodes if n.name not in new])
     checks = failing = operation.checks()
     for _ in attempts(PRECHECK_TIMEOUT, 1):
-        if not (failing := [c for c in failing if c.findings(_view_without(operation, new))]):
+        if not (failing := [c for c in failing if c.findings(view)]):
             break
     return [check for check in checks if check not in failing]
-
-
-def _view_without(operation: Operation, names: Collection[str]) -> ClusterView:
-    view = operation.view
-    return replace(view, nodes=[node for node in view.nodes if node.name not in names])

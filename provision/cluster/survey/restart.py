@@ -14,6 +14,8 @@ from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
 from provision.cluster.survey.tasks import Schedule, Task
+from provision.errors import MachineError
+from provision.terminal import clean
 
 _NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|.*\.sock")
 
@@ -92,6 +94,53 @@ def services_with_data(node: NodeSurvey) -> list[str]:
     """Return the services whose running containers have local data. This needs no manager."""
     tasks = [c for c in node.containers if c.is_running and c.service]
     return sorted({c.service for c in tasks if _data(node, [(c.volumes, c.binds)])})
+
+
+def require_manager(survey: Survey, name: str) -> None:
+    """Raise MachineError if a node has tasks with local data, and no manager can hold them."""
+    node = survey.nodes[name]
+    managers = [other for other in survey.nodes.values() if other.services is not None]
+    managed = {row["ID"] for manager in managers for row in manager.schedule.nodes}
+    services = services_with_data(node)
+    if services and node.is_in_swarm and node.swarm.get("NodeID") not in managed:
+        raise MachineError(
+            "Docker was not restarted, because no manager of its swarm answers, and these services "
+            f"could move away from their data: {clean(', '.join(services))}",
+            host=name,
+            hint="run `provision status` to see why the managers do not answer, or add a manager "
+            "of this swarm to the cluster, then run the same command again",
+        )
+
+
+def require_room(survey: Survey, name: str) -> None:
+    """Raise MachineError if there are other active nodes, but without room for a node's tasks."""
+    stuck = [f"{f.task.service}.{f.task.slot}" for f in fates(survey, name) if not f.has_room]
+    if stuck and survey.manager and survey.manager.available - {name}:
+        raise MachineError(
+            f"no other node can run these tasks: {clean(', '.join(stuck))}",
+            host=name,
+            hint="add --force to let them stop until the node is back",
+        )
+
+
+def in_order(names: Collection[str], survey: Survey, interrupted: Collection[str]) -> list[str]:
+    """Put interrupted restarts first, and the leader last, so that there is only one election."""
+    return sorted(names, key=lambda name: (name not in interrupted, _rank(survey.nodes.get(name))))
+
+
+def is_idle(node: NodeSurvey | None) -> bool:
+    """Return whether a restart is known to affect nothing."""
+    if node is None or node.engine_error or node.is_in_swarm:
+        return False
+    return not any(container.is_running for container in node.containers)
+
+
+def _rank(node: NodeSurvey | None) -> int:
+    """Return 0 for a worker, 1 for a manager and 2 for the leader."""
+    if node is None or not node.swarm.get("ControlAvailable"):
+        return 0
+    own_rows = [row for row in node.schedule.nodes if row["ID"] == node.swarm.get("NodeID")]
+    return 1 + any((row.get("ManagerStatus") or {}).get("Leader") for row in own_rows)
 
 
 def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:

@@ -30,22 +30,6 @@ PROPAGATION_TIMEOUT = 90.0
 """Seconds to wait for all managers to encrypt or decrypt their private keys."""
 
 
-def declare(operation: Operation, enabled: bool) -> None:
-    """Switch autolock on or off, and save the key in the cluster's secrets.
-
-    Raises:
-        NoAnswer: no manager answers.
-        MachineError: the change does not reach a manager.
-    """
-    cluster = operation.cluster
-    cluster.declaration = dataclasses.replace(cluster.declaration, autolock=enabled)
-    cluster.save()
-    operation.module(
-        answering_manager(operation.view), "docker_swarm", {"autolock_managers": enabled}
-    )
-    wait_for_managers(operation, enabled)
-
-
 def wait_for_managers(operation: Operation, enabled: bool) -> None:
     """Save the key, and wait until the change has reached every manager that answers.
 
@@ -71,15 +55,8 @@ def wait_for_managers(operation: Operation, enabled: bool) -> None:
         save_key(operation)
 
 
-def save_key(operation: Operation) -> str | None:
-    """Read the key from a manager and save it. Return None if autolock is off.
-
-    Earlier keys stay saved while autolock is on, or while a manager does not answer or is locked.
-
-    Raises:
-        NoAnswer: no manager answers.
-        MachineError: the manager did not send a key.
-    """
+def read_key(operation: Operation) -> str | None:
+    """Return the key that a manager has, or None if autolock is off."""
     manager = answering_manager(operation.view)
     facts = operation.module(manager, "docker_swarm_info", {"unlock_key": True})
     key: str | None = facts["swarm_unlock_key"]
@@ -89,7 +66,19 @@ def save_key(operation: Operation) -> str | None:
             f"{manager.name} sent text that is not an unlock key",
             hint=f"run `docker swarm unlock-key` on {manager.name} to see it",
         )
-    store = operation.cluster.store
+    return key
+
+
+def save_key(operation: Operation) -> str | None:
+    """Read the key from a manager and save it. Return None if autolock is off.
+
+    Earlier keys stay saved while autolock is on, or while a manager does not answer or is locked.
+
+    Raises:
+        NoAnswer: no manager answers.
+        MachineError: the manager did not send a key.
+    """
+    key, store = read_key(operation), operation.cluster.store
     saved_secrets = store.read_secrets()
     secrets = {
         name: text for name, text in saved_secrets.items() if name not in (KEY, PREVIOUS_KEYS)
@@ -104,35 +93,17 @@ def save_key(operation: Operation) -> str | None:
     return key
 
 
-def rotate(operation: Operation) -> None:
-    """Create a new key. The old one stays saved for managers that do not answer now.
-
-    Raises:
-        UsageError: autolock is off.
-    """
-    if save_key(operation) is None:
-        raise autolock_is_off()
-    operation.module(answering_manager(operation.view), "docker_swarm", {"rotate_unlock_key": True})
-    save_key(operation)
-
-
-def autolock_is_off() -> UsageError:
-    """Return the error for commands that need the key."""
-    return UsageError(
-        "there is no unlock key, because autolock is off",
-        hint="run `provision swarm autolock on` to switch it on",
-    )
-
-
-def keys(operation: Operation) -> list[str]:
+def keys(operation: Operation, *, save: bool = True) -> list[str]:
     """Return the keys that may unlock a manager, the latest first.
 
     Raises:
         UsageError: no key is saved.
     """
+    latest = {}
     with suppress(NoAnswer, ProvisionError):  # Without a quorum, use the saved keys.
-        save_key(operation)
-    saved_keys = _saved_keys(operation.cluster.store.read_secrets())
+        if key := save_key(operation) if save else read_key(operation):
+            latest[KEY] = key
+    saved_keys = _saved_keys(operation.cluster.store.read_secrets() | latest)
     if not saved_keys:
         raise UsageError(
             "managers are locked, and the unlock key is not in the cluster's secrets",

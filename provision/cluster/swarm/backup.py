@@ -25,8 +25,9 @@ from typing import IO, TYPE_CHECKING, Any
 
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import NoAnswer, Node
+from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
-from provision.cluster.operation import SwarmOperation
+from provision.cluster.operation import Operation
 from provision.cluster.swarm.homes import update
 from provision.cluster.swarm.state import (
     CERTIFICATE,
@@ -46,8 +47,41 @@ if TYPE_CHECKING:
     from provision.inventory.vault import Vault
 
 
+@dataclass(frozen=True, slots=True)
+class SaveState(Action[Operation]):
+    """Save a manager's state, by default in the cluster's directory, and return its metadata."""
+
+    node: str
+    file: Path | None = None
+    vault: Vault | None = None
+
+    disturbs = False  # Nothing stops, and the cluster's lock would become part of the backup.
+
+    def describe(self) -> str:
+        return f"copy the swarm's state from {self.node} to {self.file or 'the state folder'}"
+
+    def run(self, operation: Operation, /) -> About:
+        file = self.file or new_file(operation.cluster)
+        about = save(operation, file, node=operation.cluster.node(self.node), vault=self.vault)
+        if not self.file:
+            operation.progress(f"{self.node}: saved the swarm's state in {file}")
+        return about
+
+
+def plan(
+    operation: Operation, file: Path, name: str | None, vault: Vault | None
+) -> list[SaveState]:
+    """Choose the manager, and raise the errors of ``save`` that are known in advance."""
+    try:
+        tempfile.TemporaryFile(dir=next(filter(Path.exists, file.absolute().parents))).close()
+    except OSError as error:
+        raise UsageError(f"cannot write {file}: {error.strerror}") from error
+    node = operation.cluster.node(name) if name else _choose_manager(operation, _members(operation))
+    return [SaveState(_collect_metadata(operation, node, ()).host, file, vault)]
+
+
 def save(
-    operation: SwarmOperation,
+    operation: Operation,
     file: Path,
     *,
     node: Node | None = None,
@@ -82,7 +116,7 @@ def save(
         return describe(read_backup(temporary, vault))
 
 
-def copy_live(operation: SwarmOperation, state: IO[bytes], node: Node | None = None) -> About:
+def copy_live(operation: Operation, state: IO[bytes], node: Node | None = None) -> About:
     """Copy a manager's state for ``pack``, without a restart of its Engine."""
     swarm_members = _members(operation)
     manager = node or _choose_manager(operation, swarm_members)
@@ -102,7 +136,7 @@ def new_file(cluster: Cluster) -> Path:
     return cluster.store.directory / "backups" / f"swarm-{time_of_backup}.tar.gz"
 
 
-def _members(operation: SwarmOperation) -> list[Member]:
+def _members(operation: Operation) -> list[Member]:
     """Return the swarm's nodes, or an empty list if there is no quorum."""
     for manager in operation.view.managers:
         try:
@@ -112,7 +146,7 @@ def _members(operation: SwarmOperation) -> list[Member]:
     return []
 
 
-def _choose_manager(operation: SwarmOperation, swarm_members: Sequence[Member]) -> Node:
+def _choose_manager(operation: Operation, swarm_members: Sequence[Member]) -> Node:
     """Return a manager, preferably one that is not the leader."""
     reachable = {m.name: m for m in swarm_members if m.reachability == "reachable"}
     candidates = [node for node in operation.view.nodes if node.name in reachable]
@@ -125,9 +159,7 @@ def _choose_manager(operation: SwarmOperation, swarm_members: Sequence[Member]) 
     return min(candidates, key=lambda node: reachable[node.name].leader)
 
 
-def _collect_metadata(
-    operation: SwarmOperation, node: Node, swarm_members: Sequence[Member]
-) -> About:
+def _collect_metadata(operation: Operation, node: Node, swarm_members: Sequence[Member]) -> About:
     info = operation.view.engine(node, "ask its Docker Engine").get("/info")
     identity = read_identity(operation, node)
     if identity is None or identity.role != MANAGER_ROLE:

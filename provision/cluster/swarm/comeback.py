@@ -56,11 +56,11 @@ def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
     return view.probe(node, "restart", step, arguments, action="prepare or finish its restart")
 
 
-def restart_docker(operation: Operation, node: Node, verb: str = "restart") -> None:
-    """Restart or ``start`` the Engine of a node that is out of service. Raises MachineError."""
+def restart_docker(operation: Operation, node: Node) -> None:
+    """Restart the Engine of a node that is out of service. Raises MachineError."""
     # Docker's unit allows only three starts per minute, and reset-failed clears that count.
     operation.view.run(node, "systemctl", "reset-failed", "docker.socket", "docker")
-    operation.module(node, "command", {"argv": ["systemctl", verb, "docker"]}, _START_TIMEOUT)
+    operation.module(node, "command", {"argv": ["systemctl", "restart", "docker"]}, _START_TIMEOUT)
 
 
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:

@@ -9,7 +9,7 @@ from typing import Any
 from provision import hostport
 from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster.operation import SwarmOperation
+from provision.cluster.operation import Operation
 from provision.errors import MachineError
 from provision.verify.checks import swarm
 from provision.waiting import attempts
@@ -33,7 +33,7 @@ class JoinTokens:
         return f"JoinTokens({self.address!r}, ...)"
 
 
-def read_tokens(operation: SwarmOperation) -> JoinTokens:
+def read_tokens(operation: Operation) -> JoinTokens:
     """Return the current tokens. Raises NoAnswer if no manager answers."""
     manager = answering_manager(operation.view)
     facts = operation.module(manager, "docker_swarm_info", {})["swarm_facts"]["JoinTokens"]
@@ -42,7 +42,7 @@ def read_tokens(operation: SwarmOperation) -> JoinTokens:
     )
 
 
-def rotate_tokens(operation: SwarmOperation, roles: Collection[str] = ROLES) -> None:
+def rotate_tokens(operation: Operation, roles: Collection[str] = ROLES) -> None:
     """Create new tokens. Nodes cannot join with the old ones, but members stay in the swarm."""
     args = {f"rotate_{role}_token": True for role in roles}
     operation.module(answering_manager(operation.view), "docker_swarm", args)
@@ -64,7 +64,7 @@ ROTATION_TIMEOUT = 300.0
 _ISSUER_KEYS = ("CertIssuerPublicKey", "CertIssuerSubject")
 
 
-def rotate_authority(operation: SwarmOperation) -> None:
+def rotate_authority(operation: Operation) -> None:
     """Create a new certificate authority (CA), and wait until all nodes use only that one.
 
     The old CA is valid until the last node has a certificate from the new one, so nothing is
@@ -76,24 +76,31 @@ def rotate_authority(operation: SwarmOperation) -> None:
         MachineError: a node is not ready, or the rotation takes too long.
     """
     manager = answering_manager(operation.view)
-    settings = _swarm_settings(operation.view, manager)
+    settings = require_rotatable(operation)
     if settings.get("RootRotationInProgress"):
         operation.progress("continuing the interrupted rotation of the CA")
     else:
-        operation.require([swarm.nodes])
         rotations = int((settings["Spec"].get("CAConfig") or {}).get("ForceRotate") or 0)
         operation.module(manager, "docker_swarm", {"ca_force_rotate": rotations + 1})
         operation.progress("the swarm has a new CA")
     _wait_for_certificates(operation, manager)
     operation.progress("all nodes trust only the new CA; there are new join tokens")
-    operation.settle()
+    operation.settle(swarm.CHECKS)
 
 
-def _wait_for_certificates(operation: SwarmOperation, manager: Node) -> None:
+def require_rotatable(operation: Operation) -> dict[str, Any]:
+    """Return the swarm's settings. Raises MachineError if a new rotation could not finish."""
+    settings = swarm_settings(operation.view, answering_manager(operation.view))
+    if not settings.get("RootRotationInProgress"):
+        operation.require([swarm.nodes])
+    return settings
+
+
+def _wait_for_certificates(operation: Operation, manager: Node) -> None:
     reported_count = 0
     for elapsed in attempts(ROTATION_TIMEOUT):
         try:
-            settings = _swarm_settings(operation.view, manager)
+            settings = swarm_settings(operation.view, manager)
             rows = operation.view.engine(manager, "list the swarm's nodes").get("/nodes")
         except NoAnswer:  # The managers may be electing a leader after they got new certificates.
             if elapsed >= ROTATION_TIMEOUT:
@@ -131,5 +138,6 @@ def _trusts_ca(row: dict[str, Any], settings: dict[str, Any]) -> bool:
     return bool(certificate.get("TrustRoot") == settings["TLSInfo"].get("TrustRoot"))
 
 
-def _swarm_settings(view: ClusterView, manager: Node) -> dict[str, Any]:
+def swarm_settings(view: ClusterView, manager: Node) -> dict[str, Any]:
+    """Return the Engine's ``/swarm``. Raises NoAnswer."""
     return dict(view.engine(manager, "read the swarm's settings").get("/swarm"))

@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
 
 from provision.access.view import NoAnswer, Node
+from provision.agent.restart import write_file
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import raft_log, state
@@ -27,7 +28,6 @@ from provision.errors import MachineError
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]+-----")
-_INSTALL = 'umask 022; cat >"$0.new"; sync "$0.new"; mv "$0.new" "$0"'
 
 
 def signing_keys(operation: Operation, manager: Node) -> list[Key]:
@@ -88,7 +88,7 @@ def renew(operation: Operation, nodes: Sequence[Node]) -> list[Node]:
     renewed, now, managers = [], datetime.now(UTC), iter(operation.view.managers)
     for node in nodes:
         path = f"{state.data_root(operation, node)}/{state.DIRECTORY}/{state.CERTIFICATE}"
-        chain = operation.run(node, shlex.join(["cat", path]))
+        chain = operation.view.output(node, "cat", path, action="read its swarm certificate")
         identity = state.parse_identity(chain.encode())
         if identity.expires > now:  # An interrupted run has renewed it.
             renewed.append(node)
@@ -100,7 +100,7 @@ def renew(operation: Operation, nodes: Sequence[Node]) -> list[Node]:
             with suppress(MachineError, NoAnswer, ValueError, zlib.error):
                 keys += signing_keys(operation, manager)
         if text:
-            operation.run(node, shlex.join(["sh", "-ec", _INSTALL, path]), stdin=text)
+            operation.view.call(node, write_file, path, text, action="save its swarm certificate")
             operation.progress(f"note: {node.name}: renewed its expired swarm certificate")
             renewed.append(node)
     return renewed

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
 from dataclasses import asdict
 from typing import Any
 
+from provision.access import units
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
 from provision.agent.spec import FALSE_WORDS
@@ -19,21 +19,28 @@ from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.survey.model import NodeSurvey, Survey
-from provision.cluster.survey.restart import Fate, fates, of_restart, services_with_data
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import (
+    Fate,
+    fates,
+    in_order,
+    is_idle,
+    of_restart,
+    require_manager,
+    require_room,
+)
 from provision.cluster.swarm import autolock, hold
 from provision.cluster.swarm.comeback import (
     Returning,
     bring_back,
     interrupted,
     on_node,
-    restart_docker,
 )
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
 from provision.machines.driver import Progress
 from provision.runner.events import Event, HostFinished, Subscriber
-from provision.terminal import clean
 from provision.transport.pool import SessionPool
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 
@@ -42,8 +49,6 @@ NEEDS_RESTART = "docker_needs_restart"
 
 REJOIN_AFTER_FAILURE = 45.0
 """Seconds to wait for an Engine after its restart has failed. It may never come back."""
-
-_restarting: ContextVar[str] = ContextVar("restarting", default="")
 
 
 class Outdated:
@@ -138,13 +143,11 @@ def restart_engines(
     if not names:
         return
     survey = look_at(operation, names)
-    unfinished = interrupted(operation.view, names)
-    nodes = [node for node in operation.view.nodes if node.name in names]
-    if idle := [
-        n.name for n in nodes if n not in unfinished and _is_idle(survey.nodes.get(n.name))
-    ]:
+    unfinished = [node.name for node in interrupted(operation.view, names)]
+    order = in_order([n.name for n in operation.view.nodes if n.name in names], survey, unfinished)
+    if idle := [n for n in order if n not in unfinished and is_idle(survey.nodes.get(n))]:
         operation.play(playbook, limit=idle)
-    for node in in_restart_order([n for n in nodes if n.name not in idle], survey, unfinished):
+    for node in (operation.cluster.node(name) for name in order if name not in idle):
         with convert_no_answer(), out_of_service(operation, node, wait=wait):
             operation.play(playbook, limit=[node.name])
 
@@ -159,13 +162,6 @@ def unlock_and_repair(operation: Operation) -> Sequence[Node]:
     return unlocked
 
 
-def in_restart_order(
-    nodes: Sequence[Node], survey: Survey, unfinished: Collection[Node]
-) -> list[Node]:
-    """Put interrupted restarts first, and the leader last, so that there is only one election."""
-    return sorted(nodes, key=lambda n: (n not in unfinished, _rank(survey.nodes.get(n.name))))
-
-
 def resume(operation: Operation, names: Collection[str] = ()) -> None:
     """Finish interrupted restarts on some or all nodes. Warn of those that fail.
 
@@ -174,8 +170,8 @@ def resume(operation: Operation, names: Collection[str] = ()) -> None:
             without their data.
     """
     for node in interrupted(operation.view, names):
-        with suppress(ProvisionError):  # The wait for the node names the cause.
-            restart_docker(operation, node, "start")
+        with suppress(NoAnswer):  # The wait for the node names the cause.
+            units.start(operation.view, node, "docker")
         try:
             _finish(operation, node, DRAIN_TIMEOUT)
         except (ProvisionError, NoAnswer) as error:
@@ -198,65 +194,48 @@ def out_of_service(
     label: str = "",
     wait: float = DRAIN_TIMEOUT,
     force: bool = True,
+    announced: Collection[Effect] = (),
 ) -> Iterator[None]:
     """Protect a node's tasks and containers while the block stops and starts its Engine.
 
     If the block fails but the Engine runs, the node returns to service all the same. Otherwise the
-    error names the nodes that stay drained or paused. A nested call for the same node does nothing.
+    error names the nodes that stay drained or paused.
 
     Parameters:
         label: a swarm label to set on the node before it is drained. The caller removes it.
         wait: seconds to wait until tasks run on other nodes, and again until the others are back.
         force: accept that tasks stop because no other node can run them.
+        announced: the effects that the user has already seen.
 
     Raises:
         MachineError: the restart is refused, or something does not come back.
         NoAnswer: a node stopped answering before anything was changed.
     """
-    if _restarting.get() == node.name:
-        yield
-        return
     survey, manager = _look(operation, node, wait)
     plan = fates(survey, node.name)
     if not force and not interrupted(operation.view, [node.name]):
-        _refuse_downtime(node, plan, survey)
-    token = _restarting.set(node.name)
-    try:
-        with _explain_state(operation, node):
-            try:
-                if survey.nodes[node.name].engine == "running":
-                    _record(operation, survey, node, manager, plan)
-                if manager is not None:
-                    _take_out(operation, survey, node, manager, plan, label, wait, force=force)
-                yield
-            except (ProvisionError, NoAnswer):
-                with suppress(ProvisionError, NoAnswer):
-                    bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
-                raise
-            bring_back(operation, node, wait=wait)
-    finally:
-        _restarting.reset(token)
+        require_room(survey, node.name)
+    for effect in of_restart(survey, [node.name]):
+        if effect not in announced:
+            operation.progress(str(effect))
+    with _explain_state(operation, node):
+        try:
+            if survey.nodes[node.name].engine == "running":
+                _record(operation, survey, node, manager, plan)
+            if manager is not None:
+                _take_out(operation, survey, node, manager, plan, label, wait, force=force)
+            yield
+        except (ProvisionError, NoAnswer):
+            with suppress(ProvisionError, NoAnswer):
+                bring_back(operation, node, wait=wait, rejoin=REJOIN_AFTER_FAILURE)
+            raise
+        bring_back(operation, node, wait=wait)
 
 
 def _finish(operation: Operation, node: Node, wait: float) -> None:
     operation.progress(f"note: {node.name}: finishing the interrupted restart of Docker")
     with _explain_state(operation, node):
         bring_back(operation, node, wait=wait)
-
-
-def _is_idle(node: NodeSurvey | None) -> bool:
-    """Return whether a restart is known to affect nothing."""
-    if node is None or node.engine_error or node.is_in_swarm:
-        return False
-    return not any(container.is_running for container in node.containers)
-
-
-def _rank(node: NodeSurvey | None) -> int:
-    """Return 0 for a worker, 1 for a manager and 2 for the leader."""
-    if node is None or not node.swarm.get("ControlAvailable"):
-        return 0
-    own_rows = [row for row in node.schedule.nodes if row["ID"] == node.swarm.get("NodeID")]
-    return 1 + any((row.get("ManagerStatus") or {}).get("Leader") for row in own_rows)
 
 
 def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node | None]:
@@ -282,14 +261,7 @@ def _look(operation: Operation, node: Node, wait: float) -> tuple[Survey, Node |
         survey = survey_of(node.name, manager.name)
         if survey.nodes[manager.name].services is not None:
             return survey, manager
-    if services := services_with_data(own):
-        raise MachineError(
-            "Docker was not restarted, because no manager of its swarm answers, and these services "
-            f"could move away from their data: {clean(', '.join(services))}",
-            host=node.name,
-            hint="run `provision status` to see why the managers do not answer, or add a manager "
-            "of this swarm to the cluster, then run the same command again",
-        )
+    require_manager(survey, node.name)
     return survey, None
 
 
@@ -310,25 +282,11 @@ def _finish_others(operation: Operation, manager: Node, identity: str, wait: flo
         )
 
 
-def _refuse_downtime(node: Node, plan: Sequence[Fate], survey: Survey) -> None:
-    """Refuse to stop tasks for which the other active nodes have no room."""
-    available = survey.manager.available if survey.manager else frozenset()
-    stuck = [str(Slot.of(fate.task)) for fate in plan if not fate.has_room]
-    if stuck and available - {node.name}:
-        raise MachineError(
-            f"no other node can run these tasks: {', '.join(stuck)}",
-            host=node.name,
-            hint="add --force to let them stop until the node is back",
-        )
-
-
 def _record(
     operation: Operation, survey: Survey, node: Node, manager: Node | None, plan: Sequence[Fate]
 ) -> None:
-    """Say what the restart affects, and record on the node what has to come back."""
+    """Record on the node what has to come back."""
     own = survey.nodes[node.name]
-    for effect in of_restart(survey, [node.name]):
-        operation.progress(str(effect))
     encryption = ((own.swarm.get("Cluster") or {}).get("Spec") or {}).get("EncryptionConfig")
     if (encryption or {}).get("AutoLockManagers"):  # After the restart, nobody may know the key.
         autolock.save_key(operation)

@@ -1,21 +1,117 @@
 """The steps that restart Engines and machines, and that repair what a restart leaves behind.
 
-Their field ``expected`` takes the result of ``survey.restart.of_restart``.
+Their field ``expected`` takes the result of ``effects_of``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from provision.access.view import Node
 from provision.cluster.act.steps import Action
-from provision.cluster.operation import Operation
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation, convert_no_answer
 from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.effects import of_temporary_containers
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm import restart
 from provision.cluster.swarm.comeback import restart_docker
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT, look_at
+from provision.errors import MachineError, ProvisionError
+from provision.verify.checks.base import Check
+
+
+def effects_of(survey: Survey, name: str) -> list[Effect]:
+    """Return what stops, moves or is deleted while a node is out of service."""
+    return [*of_restart(survey, [name]), *of_temporary_containers(survey, name)]
+
+
+@dataclass(frozen=True, slots=True)
+class Maintain(Action[Operation]):
+    """Take a node out of service, run steps on it, and bring it back even if one of them fails.
+
+    Parameters:
+        afterward: the steps once it is back.
+        label, wait, force: the same as for ``out_of_service``.
+        retry: the command that continues an upgrade, for errors.
+        later: the nodes that follow, for errors.
+    """
+
+    node: str
+    work: Sequence[Action[Operation]]
+    afterward: Sequence[Action[Operation]] = ()
+    label: str = ""
+    wait: float = DRAIN_TIMEOUT
+    force: bool = True
+    retry: str = ""
+    later: Sequence[str] = ()
+    expected: Sequence[Effect] = ()
+
+    repairs = True
+
+    def describe(self) -> str:
+        work = ", ".join(step.describe() for step in self.work)
+        return f"take {self.node} out of service, {work}, and bring it back"
+
+    def details(self) -> Sequence[str]:
+        return [line for step in self.work for line in step.details()]
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def look_again(self, operation: Operation, /) -> Sequence[Effect]:
+        return effects_of(look_at(operation, [self.node]), self.node)
+
+    def run(self, operation: Operation, /) -> None:
+        try:
+            self._run(operation, operation.cluster.node(self.node))
+        except ProvisionError as error:
+            if self.retry:
+                retry = f"run {self.retry} to continue with {self.node}"
+                later = f"not upgraded yet: {', '.join(self.later)}" if self.later else ""
+                error.message = f"the upgrade stopped at {self.node}: {error.message}"
+                error.hint = "; ".join(filter(None, (error.hint, retry, later)))
+            raise
+
+    @convert_no_answer()
+    def _run(self, operation: Operation, node: Node) -> None:
+        with restart.out_of_service(
+            operation,
+            node,
+            label=self.label,
+            wait=self.wait,
+            force=self.force,
+            announced=self.expected,
+        ):
+            for step in self.work:
+                step.run(operation)
+        for step in self.afterward:
+            step.run(operation)
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitChecks(Action[Operation]):
+    """Wait until checks pass again, except for the ``ignored`` nodes and subjects of findings."""
+
+    checks: Sequence[Check]
+    ignored: Collection[str] = ()
+
+    def describe(self) -> str:
+        return f"wait until {', and '.join(check.description for check in self.checks)}"
+
+    def run(self, operation: Operation, /) -> None:
+        nodes = [node for node in operation.view.nodes if node.name not in self.ignored]
+        view = replace(operation.view, nodes=nodes, is_lasting=lambda _, name: name in self.ignored)
+        for check in self.checks:
+            operation.progress(f"waiting: {check.description}")
+            findings = check.settle(view, SETTLE_TIMEOUT)
+            if lines := "".join(f"\n  {f}" for f in findings if f.node not in self.ignored):
+                raise MachineError(
+                    f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after the restart:{lines}",
+                    hint="run `provision status` for details, and try again once it passes",
+                )
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,9 +127,12 @@ class RestartEngine(Action[Operation]):
     def effects(self) -> Sequence[Effect]:
         return self.expected
 
+    def look_again(self, operation: Operation, /) -> Sequence[Effect]:
+        return effects_of(look_at(operation, [self.node]), self.node)
+
     def run(self, operation: Operation, /) -> None:
         node = operation.cluster.node(self.node)
-        with restart.out_of_service(operation, node):
+        with restart.out_of_service(operation, node, announced=self.expected):
             restart_docker(operation, node)
 
 

@@ -10,17 +10,26 @@ with this node, even from another machine. Nodes that somebody else has drained 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
-from provision.access.swarm import answering_manager, member, members
-from provision.access.view import NoAnswer, Node
-from provision.cluster.act.apt_shell import APT_GET
-from provision.cluster.operation import Operation, SwarmOperation
-from provision.cluster.swarm import backup, hold
+from provision.access.swarm import Member, answering_manager, members
+from provision.access.view import Node
+from provision.agent import upgrades
+from provision.cluster.act.playbooks import TASK_TIMEOUT
+from provision.cluster.act.steps import Action
+from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
+from provision.cluster.model.quorum import Quorum
+from provision.cluster.node_variables import setting
+from provision.cluster.operation import Operation
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import in_order, is_idle
+from provision.cluster.swarm import hold, rolling
+from provision.cluster.swarm.backup import SaveState
 from provision.cluster.swarm.comeback import interrupted
-from provision.cluster.swarm.restart import out_of_service, restart_engines
+from provision.cluster.swarm.placement import look_at
+from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
 
@@ -29,183 +38,137 @@ UPGRADE_LABEL = "provision.upgrade"
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
-    """The upgrade of one node.
+class Upgrade:
+    """A node's entry in the swarm, and the packages that its upgrade changes."""
 
-    Parameters:
-        role: ``worker``, ``manager`` or ``leader``.
-        engine: the current version of the Engine.
-        changes: the packages that the upgrade changes.
-        is_started: whether an interrupted run has started the upgrade.
-    """
-
-    node: Node
-    role: str
-    engine: str
+    entry: Member
     changes: Sequence[PackageChange]
-    is_started: bool
 
     @property
-    def is_needed(self) -> bool:
-        return self.is_started or bool(self.changes)
+    def is_started(self) -> bool:
+        return UPGRADE_LABEL in self.entry.labels
+
+    def row(self) -> tuple[str, str, str, str]:
+        """Return the node's name, role, version and changes."""
+        entry, changes = self.entry, "started; " * self.is_started + format_changes(self.changes)
+        return entry.name, "leader" if entry.leader else entry.role, entry.engine, changes
 
 
-def plan(operation: SwarmOperation) -> list[Step]:
-    """Return a step per node, in this order: interrupted nodes, workers, managers, the leader.
+def available(operation: Operation) -> list[Upgrade]:
+    """Return the upgrade of each node, in the order of the plan.
 
     Raises:
         NoAnswer: no manager answers.
         UsageError: a declared node is not in the swarm.
         MachineError: the packages of a node cannot be read.
     """
-    entries = {
-        entry.name: entry for entry in members(operation.view, answering_manager(operation.view))
-    }
-    if missing_nodes := [node.name for node in operation.view.nodes if node.name not in entries]:
+    view = operation.view
+    entries = {entry.name: entry for entry in members(view, answering_manager(view))}
+    if missing_nodes := [node.name for node in view.nodes if node.name not in entries]:
         raise UsageError(
             f"these nodes are not in the swarm: {', '.join(missing_nodes)}",
             hint="run `provision bootstrap swarm` to let them join",
         )
-
-    def step(node: Node) -> Step:
-        entry = entries[node.name]
-        role = "leader" if entry.leader else "manager" if entry.manager else "worker"
-        changes = package_changes(operation, node)
-        return Step(node, role, entry.engine, changes, UPGRADE_LABEL in entry.labels)
-
-    with ThreadPool(min(len(entries), 16)) as pool:
-        steps = list(pool.map(step, operation.view.nodes))
-    order = ("worker", "manager", "leader")
-    return sorted(steps, key=lambda step: (not step.is_started, order.index(step.role)))
+    with ThreadPool(16) as pool:
+        rows = pool.map(
+            lambda n: Upgrade(entries[n.name], package_changes(operation, n)), view.nodes
+        )
+        return sorted(rows, key=lambda u: (not u.is_started, u.entry.manager, u.entry.leader))
 
 
-def upgrade(
-    operation: SwarmOperation,
-    steps: Sequence[Step],
-    *,
-    keep_backup: bool = True,
-    force: bool = False,
-) -> dict[str, str]:
-    """Upgrade outdated nodes, and return the version of each node's Engine.
-
-    Parameters:
-        keep_backup: save the swarm's state in the cluster's directory before the upgrade of the
-            first manager.
-        force: continue if the tasks of a node cannot run on other nodes. They stop during its
-            upgrade.
+def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Snapshot:
+    """Return the snapshot of a cluster that is healthy, or in the middle of a restart.
 
     Raises:
-        MachineError: the swarm is not healthy, or an upgrade failed. Later nodes are unchanged.
+        MachineError, NoAnswer: it is neither.
     """
-    steps = [step for step in steps if step.is_needed]
-    if not steps:
-        operation.progress("all nodes have the latest version of their Docker packages")
-    elif not steps[0].is_started:
+    view = operation.view
+    if not (unfinished := {*started, *(node.name for node in interrupted(view))}):
         operation.require(operation.checks())
-    for number, step in enumerate(steps, 1):
-        with _explain_errors(step, steps[number:]):
-            is_manager = step.role != "worker"
-            _upgrade_node(operation, step, keep_backup=keep_backup and is_manager, force=force)
-            keep_backup = keep_backup and not is_manager
-    swarm_members = members(operation.view, answering_manager(operation.view))
-    return {entry.name: entry.engine for entry in swarm_members}
+    entries = members(view, answering_manager(view))
+    managers = {entry.name: entry.reachability == "reachable" for entry in entries if entry.manager}
+    survey = look_at(operation, operation.cluster.endpoints)
+    return rolling.Snapshot(survey, unfinished, [Quorum("managers", managers)])
 
 
-def upgrade_machines(operation: Operation, names: Sequence[str]) -> None:
-    """Upgrade the Engines of some machines, which need not be in a swarm. Raises MachineError."""
-    unfinished = interrupted(operation.view, names)
+def swarm_steps(
+    operation: Operation, rows: Sequence[Upgrade], *, keep_backup: bool, force: bool
+) -> list[Action[Operation]]:
+    """Plan the upgrade of the outdated nodes. Raises MachineError if it is refused.
+
+    Parameters:
+        keep_backup: save the swarm's state before the upgrade of the first manager.
+        force: let tasks stop if they cannot run on other nodes.
+    """
+    if not (entries := {u.entry.name: u.entry for u in rows if u.changes or u.is_started}):
+        operation.progress("all nodes have the latest version of their Docker packages")
+        return []
+    snapshot, steps = observe(operation, [u.entry.name for u in rows if u.is_started]), []
+    retry = "`provision swarm upgrade`"
+    for name in in_order(entries, snapshot.survey, snapshot.interrupted):
+        work, end = _installation([name]), EndUpgrade(entries[name])
+        if keep_backup and entries[name].manager:
+            work, keep_backup = [SaveState(name), *work], False
+        steps.append(Maintain(name, work, [end], UPGRADE_LABEL, force=force, retry=retry))
+    return rolling.plan(snapshot, steps, [AwaitHealthy("swarm")])
+
+
+def machine_steps(
+    operation: Operation, survey: Survey, names: Sequence[str]
+) -> list[Action[Operation]]:
+    """Plan the upgrade of some machines, which need not be in a swarm. Raises MachineError."""
+    view = operation.view
+    unfinished = [node.name for node in interrupted(view, names)]
 
     def will_restart(node: Node) -> bool:
-        if node in unfinished or operation.view.run(node, "sh", "-c", _RUNS_INSTALLED).rc:
-            return True
+        installed = view.run(node, "dockerd", "--version").stdout
+        running = view.run(node, "docker", "version", "-f", "{{.Server.Version}}").stdout.strip()
         try:
-            return bool(package_changes(operation, node))
+            return f"version {running}," not in installed or bool(package_changes(operation, node))
         except MachineError:  # The playbook repairs or reports the cause.
             return True
 
-    restarting = [name for name in names if will_restart(operation.cluster.node(name))]
-    if current := [name for name in names if name not in restarting]:
-        operation.play("docker_upgrade", limit=current)
-    restart_engines(operation, restarting, "docker_upgrade")
+    unaffected = [
+        name
+        for name in names
+        if name in survey.nodes and name not in unfinished
+        if is_idle(survey.nodes[name]) or not will_restart(operation.cluster.node(name))
+    ]
+    steps = [Maintain(name, _installation([name])) for name in names if name not in unaffected]
+    return _installation(unaffected) + rolling.plan(rolling.Snapshot(survey, unfinished), steps)
 
 
-_RUNS_INSTALLED = (
-    """dockerd --version | grep -qF "version $(docker version -f '{{.Server.Version}}'),\""""
-)
+def upgrade_machines(operation: Operation, names: Sequence[str]) -> None:
+    """Upgrade the Engines of some machines. Raises MachineError."""
+    for step in machine_steps(operation, look_at(operation, operation.cluster.endpoints), names):
+        step.run(operation)
 
 
-def _upgrade_node(operation: SwarmOperation, step: Step, *, keep_backup: bool, force: bool) -> None:
-    node = step.node
-    _require_quorum_without(operation, node)
-    operation.progress(f"{node.name}: {format_changes(step.changes)}")
-    with out_of_service(operation, node, label=UPGRADE_LABEL, force=force):
-        if keep_backup:
-            _save_backup(operation, node)
-        operation.play("docker_upgrade", limit=[node.name])
-    manager = answering_manager(operation.view)
-    identity = member(operation.view, manager, node.name).id
-    args = {"availability": node.availability, "labels_to_remove": [UPGRADE_LABEL]}
-    hold.change(operation, manager, identity, **args)
-    operation.settle()
-    version = member(operation.view, manager, node.name).engine
-    operation.progress(f"{node.name}: {step.engine} -> {version}, {node.availability}")
+def _installation(names: Sequence[str]) -> list[Action[Operation]]:
+    purpose = f"upgrade Docker on {', '.join(names)}"
+    return [RunPlaybook("docker_upgrade", purpose, limit=names)] if names else []
 
 
-def _require_quorum_without(operation: SwarmOperation, node: Node) -> None:
-    """Raise MachineError if the swarm would have no quorum while a node's Engine restarts."""
-    swarm_members = members(operation.view, answering_manager(operation.view))
-    managers = {m.name: m.reachability == "reachable" for m in swarm_members if m.manager}
-    if node.name not in managers or len(managers) == 1:
-        return
-    remaining = sum(reachable for name, reachable in managers.items() if name != node.name)
-    if remaining <= len(managers) // 2:
-        raise MachineError(
-            "the swarm would lose its quorum while the Engine restarts: only "
-            f"{remaining} of {len(managers)} managers would be reachable",
-            host=node.name,
-        )
+@dataclass(frozen=True, slots=True)
+class EndUpgrade(Action[Operation]):
+    """Remove a node's label, and give it its declared availability."""
 
+    entry: Member
 
-def _save_backup(operation: SwarmOperation, node: Node) -> None:
-    file = backup.new_file(operation.cluster)
-    backup.save(operation, file, node=node)
-    operation.progress(f"{node.name}: saved the swarm's state in {file}")
+    def describe(self) -> str:
+        return f"mark {self.entry.name} as upgraded"
 
+    def run(self, operation: Operation, /) -> None:
+        view, node = operation.view, operation.cluster.node(self.entry.name)
+        args = {"availability": node.availability, "labels_to_remove": [UPGRADE_LABEL]}
+        hold.change(operation, answering_manager(view), self.entry.id, **args)
+        version = view.engine(node, "ask its Docker Engine").get("/info")["ServerVersion"]
+        operation.progress(f"{node.name}: {self.entry.engine} -> {version}, {node.availability}")
 
-@contextmanager
-def _explain_errors(step: Step, next_steps: Sequence[Step]) -> Iterator[None]:
-    """Add to errors where the upgrade stopped and how to continue it."""
-    name = step.node.name
-    next_nodes = ", ".join(next_step.node.name for next_step in next_steps)
-    retry_hint = f"run `provision swarm upgrade` to continue with {name}"
-    if next_nodes:
-        retry_hint += f"; not upgraded yet: {next_nodes}"
-    try:
-        yield
-    except ProvisionError as error:
-        error.message = f"the upgrade stopped at {name}: {error.message}"
-        error.hint = "; ".join(filter(None, (error.hint, retry_hint)))
-        raise
-    except NoAnswer as error:
-        message = f"the upgrade stopped at {name}: {error}"
-        raise MachineError(message, hint=retry_hint) from error
-
-
-ENGINE_PACKAGES = ("docker.io", "docker-ce")
-"""The names of the Engine's package from Debian and from Docker."""
-
-_PACKAGES = (*ENGINE_PACKAGES, "docker-cli", "docker-ce-cli", "containerd", "containerd.io", "runc")
-
-_SIMULATE_SCRIPT = (
-    f"{APT_GET}apt_get update 2>&1 || {{ echo update failed; exit 0; }}; "
-    f"installed=$(dpkg-query -W -f '${{Package}} ${{db:Status-Status}}\\n' {' '.join(_PACKAGES)} "
-    "2>/dev/null | sed -n 's/ installed$//p'); "
-    "echo installed: $installed; "
-    "apt-get -s -q --only-upgrade --no-install-recommends install $installed"
-)
 
 # "Inst docker.io [20.10.5+dfsg1-1+deb11u4] (20.10.24+dfsg1-1+deb12u1 Debian:12/stable [amd64])"
-_INSTALL_LINE = re.compile(r"^Inst (\S+) (?:\[(\S+)\] )?\((\S+)", re.MULTILINE)
+# A package whose installation was interrupted has only the line "Conf".
+_INSTALL_LINE = re.compile(r"^(?:Inst|Conf) (\S+) (?:\[(\S+)\] )?\((\S+)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,19 +191,7 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
     Raises:
         MachineError: apt fails, or the Engine was not installed from a package.
     """
-    output = operation.module(node, "shell", {"cmd": f"set -e; {_SIMULATE_SCRIPT}"})["stdout"]
-    if output.endswith("update failed"):
-        is_conflict = re.search(r"Conflicting values set for option Signed-By.*docker", output)
-        raise MachineError(
-            f"apt-get update failed: {'; '.join(output.splitlines()[:-1])}",
-            host=node.name,
-            hint="run `provision up`, which removes provision's own entry for Docker's repository"
-            if is_conflict
-            else "correct the node's apt sources",
-        )
-    match = re.search(r"^installed: (.*)$", output, re.MULTILINE)
-    installed = match[1].split() if match else []
-    if not set(installed) & set(ENGINE_PACKAGES):
+    if (output := call_apt(operation, node, upgrades.simulate_engine)) is None:
         raise MachineError(
             "the Docker Engine was not installed from a package of Debian or Docker",
             host=node.name,
@@ -249,9 +200,33 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
     return parse_changes(output)
 
 
+def call_apt(
+    operation: Operation, node: Node, function: Callable[[dict[str, str]], str | None]
+) -> str | None:
+    """Call a function of ``agent.upgrades``, which may take longer than ``view.call`` allows."""
+    environment = {}
+    with suppress(ProvisionError):  # Only playbooks can render a proxy that needs facts.
+        proxies = setting(operation.cluster, node.name, "proxy_environment") or {}
+        environment = {str(name): str(value) for name, value in proxies.items()}
+    request = {"function": "call", "arguments": ["upgrades", function.__name__, [environment]]}
+    try:
+        output: str | None = operation.module(node, "probe", request, TASK_TIMEOUT).get("answer")
+    except MachineError as error:
+        error.hint = (
+            "run `provision up`, which removes provision's own entry for Docker's repository"
+            if re.search(r"Conflicting values set for option Signed-By.*docker", error.message)
+            else "correct the node's apt sources or packages"
+        )
+        raise
+    return output
+
+
 def parse_changes(output: str) -> list[PackageChange]:
     """Parse the output of ``apt-get --simulate``."""
-    return [PackageChange(name, old or "", new) for name, old, new in _INSTALL_LINE.findall(output)]
+    changes: dict[str, PackageChange] = {}
+    for name, old, new in _INSTALL_LINE.findall(output):
+        changes.setdefault(name, PackageChange(name, old, new))
+    return list(changes.values())
 
 
 def format_changes(changes: Sequence[PackageChange]) -> str:

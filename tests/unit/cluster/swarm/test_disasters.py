@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from provision.cluster.survey.restart import in_order
 from provision.cluster.swarm import recover, restore
-from provision.cluster.swarm.restart import in_restart_order
 from provision.cluster.swarm.state import ENCRYPTED_KEY_MARKER, Identity
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import Answer, ClusterView, Node
@@ -141,5 +141,5 @@ def test_interrupted_restarts_come_first_and_the_leader_last():
         name: SimpleNamespace(swarm={"ControlAvailable": True, "NodeID": name}, schedule=schedule)
         for name in ("n1", "n2", "n3")
     }
-    order = in_restart_order(NODES, SimpleNamespace(nodes=managers), [NODES[2]])
-    assert [node.name for node in order] == ["n3", "n4", "n2", "n1"]
+    order = in_order([node.name for node in NODES], SimpleNamespace(nodes=managers), ["n3"])
+    assert order == ["n3", "n4", "n2", "n1"]

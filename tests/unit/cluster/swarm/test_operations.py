@@ -23,15 +23,14 @@ from provision.cluster.swarm.autolock import (
     save_key,
 )
 from provision.cluster.swarm.credentials import mask
-from provision.cluster.swarm.upgrade import PackageChange, Step, _explain_errors
-from provision.errors import MachineError, Unreachable, UsageError
+from provision.cluster.swarm.upgrade import PackageChange
+from provision.errors import MachineError, UsageError
 from provision.machines.driver import Endpoint
 from provision.verify.checks.base import (
     CONNECTION_REFUSED,
     TIMED_OUT,
     Answer,
     ClusterView,
-    Finding,
     HttpRequest,
     HttpResponse,
     NoAnswer,
@@ -275,35 +274,3 @@ def test_the_output_of_an_apt_simulation_is_parsed() -> None:
     assert tini == PackageChange("tini", "", "0.19.0-1")
     assert upgrade.format_changes([runc]) == "runc 1.0.0~rc93+ds1-5+deb11u5 -> 1.1.5+ds1-1+deb12u1"
     assert upgrade.format_changes([]) == "nothing"
-
-
-def step(name: str, *, is_started: bool = False, changes: tuple[PackageChange, ...] = ()) -> Step:
-    node = Node(name, "10.0.0.1", "worker", "client")
-    return Step(node, "worker", "20.10.5", changes, is_started)
-
-
-def test_nodes_with_new_packages_or_a_started_upgrade_are_upgraded() -> None:
-    assert not step("n1").is_needed
-    assert step("n1", is_started=True).is_needed
-    assert step("n1", changes=(PackageChange("runc", "1", "2"),)).is_needed
-
-
-@pytest.mark.parametrize(
-    "error",
-    [
-        MachineError("it broke", hint="look there"),
-        NoAnswer(Finding("n2", "does not answer", "it broke")),
-        Unreachable("it broke"),
-    ],
-)
-def test_errors_of_an_upgrade_say_how_to_continue(error: Exception) -> None:
-    with (
-        pytest.raises(
-            (MachineError, Unreachable), match=r"the upgrade stopped at n2: .*it broke"
-        ) as caught,
-        _explain_errors(step("n2"), [step("n3"), step("n1")]),
-    ):
-        raise error
-    hint = caught.value.hint or ""
-    assert "run `provision swarm upgrade` to continue with n2" in hint
-    assert "not upgraded yet: n3, n1" in hint

@@ -1,0 +1,70 @@
+"""The commands of `provision swarm` refuse in their plans, and name what they restart."""
+
+from pathlib import Path
+
+import pytest
+
+from provision.cluster.swarm import autolock
+
+
+def outdate(lab, *numbers):
+    for number in numbers:
+        lab[number].write("engine-updates", "docker.io")
+
+
+@pytest.mark.parametrize("option", ["", "--check"])
+def test_a_dry_run_refuses_what_the_command_refuses(lab, monkeypatch, option):
+    monkeypatch.setattr(autolock, "read_key", lambda operation: None)
+    monkeypatch.setattr(autolock, "states", lambda view: {"lab-node-1": "locked"})
+    lab.deploy(
+        web={"image": "web:1", "deploy": {"placement": {"constraints": ["node.role==manager"]}}}
+    )
+    outdate(lab, 1, 2)
+    Path("file").touch()
+    lab.refuse(f"swarm unlock-key --rotate {option}", "autolock is off")
+    lab.refuse(f"swarm unlock {option}", "not in the cluster's secrets")
+    lab.refuse(f"swarm backup new --node 2 {option}", "is not a manager")
+    lab.refuse(f"swarm backup file/new {option}", "cannot write")
+    lab.refuse(f"swarm upgrade {option}", "no other node can run these tasks: shop_web.1", 1)
+    lab.failing_checks = ["swarm.nodes"]
+    lab.refuse(f"swarm upgrade --force {option}", "unhealthy", 1)
+    lab.refuse(f"swarm rotate-ca {option}", "unhealthy", 1)
+    lab[1].answers = False
+    lab.refuse(f"swarm autolock on {option}", "no swarm manager", 1)
+    lab.refuse(f"swarm rotate-tokens {option}", "no swarm manager", 1)
+    assert not lab.seen("play")
+
+
+def test_a_failed_upgrade_continues_with_its_node_and_saves_the_swarm(shop):
+    outdate(shop, 1, 2, 3)
+    with shop.unchanged():
+        plan = shop.run("swarm upgrade --check")
+    assert "will restart: service shop_db on lab-node-2" in plan
+    assert plan.splitlines()[-1].split()[:2] == ["lab-node-1", "leader"]
+    with shop.at("play docker_upgrade lab-node-3"):
+        output = shop.run("swarm upgrade", 1)
+    assert "the upgrade stopped at lab-node-3" in output
+    assert "to continue with lab-node-3; not upgraded yet: lab-node-1" in output
+    shop[3].write("engine-updates", "")
+    assert "started; nothing" in shop.run("swarm upgrade --check")
+    assert "lab-node-1: saved the swarm's state" in shop.run("swarm upgrade")
+    assert "".join(event[-1] for event in shop.seen("play")) == "23321"
+    assert (shop.place("shop_db"), shop[3].entry["Labels"]) == (2, {})
+
+
+def test_an_imported_cluster_shows_its_upgrades(shop, monkeypatch, tmp_path):
+    outdate(shop, 2)
+    monkeypatch.setenv("PROVISION_PASSPHRASE", "only for these tests")
+    shop.run("cluster export file")
+    monkeypatch.setenv("PROVISION_DIR", str(tmp_path / "guest"))
+    shop.run("cluster import file")
+    assert "will restart: service shop_db" in shop.run("swarm upgrade --check")
+    shop.refuse("swarm upgrade", "import")
+
+
+def test_the_upgrade_of_a_machine_keeps_a_service_with_its_data(lab):
+    lab.create_service("plain", "files")
+    outdate(lab, 3)
+    with lab.at("play docker_upgrade", lab[3].restart_engine):
+        lab.run("machine upgrade lab-node-3")
+    assert lab.place("plain") == 3
