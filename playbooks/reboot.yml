@@ -1,0 +1,12 @@
+---
+# `provision node upgrade` runs this on a node that it has taken out of service.
+- name: Reboot
+  hosts: all
+  serial: 1
+  gather_facts: false
+  become: true
+  tasks:
+    - name: Reboot and wait for the new boot
+      ansible.builtin.reboot:
+        msg: Reboot initiated by provision
+        reboot_timeout: "{{ reboot_timeout | default(900) }}"

@@ -1,0 +1,100 @@
+"""provision node upgrade: update the operating system of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from provision.cli.context import Settings, common_options, complete_nodes, settings
+from provision.cli.operation import change_cluster, consent, delete_volumes_option, gated
+from provision.cluster.act.steps import Step
+from provision.errors import UsageError
+
+if TYPE_CHECKING:
+    from provision.cluster.cluster import Cluster
+
+
+@click.command("upgrade")
+@click.argument("nodes", nargs=-1, metavar="[NODE]...", shell_complete=complete_nodes)
+@click.option(
+    "--playbook",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Run this playbook on each node instead of installing updates.",
+)
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@delete_volumes_option
+@common_options
+@click.pass_context
+@gated
+def command(
+    ctx: click.Context,
+    /,
+    nodes: tuple[str, ...],
+    playbook: Path | None,
+    yes: bool,
+    delete_volumes: bool,
+) -> None:
+    """Install system updates, one node at a time.
+
+    Drains a node, installs the distribution's updates, reboots it if necessary, and waits until the
+    cluster is healthy. The default is all nodes: workers first, and the leader last. Tasks with
+    local data stop, and come back on their node.
+
+    Docker and Consul keep their versions; see `provision swarm upgrade` and `provision consul
+    upgrade`. If a node does not come back healthy, fix the cause and run this command again.
+    """
+    from provision.cluster.nodes import upgrade
+    from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
+    from provision.cluster.operation import Operation
+
+    approval = consent(yes=yes, delete_volumes=delete_volumes)
+
+    def plan(operation: Operation) -> list[Step]:
+        cluster, own = operation.cluster, None
+        names = list(dict.fromkeys(cluster.node(text).name for text in nodes))
+        if playbook:
+            names = _hosts(settings(ctx), cluster, playbook, names)
+            own = RunOwnPlaybook(str(playbook), partial(_play, settings(ctx), cluster, playbook))
+        actions = upgrade.steps(operation, names or cluster.declaration.names, own)
+        if not actions:
+            operation.progress("there are no updates, and no reboot is needed")
+        question = "Upgrade these nodes?" if approval.prompt else ""
+        return [action.bound(operation, question) for action in actions]
+
+    change_cluster(ctx, Operation, plan, consent=approval)
+    click.echo(f"finished {playbook}" if playbook else "the nodes are up to date")
+
+
+def _hosts(common: Settings, cluster: Cluster, file: Path, names: Sequence[str]) -> list[str]:
+    """Check a playbook, and return the named nodes, or else all for which it has a play."""
+    from provision.cli.ansible_cfg import ansible_settings
+    from provision.cli.playbook_reader import PlaybookReader
+    from provision.cli.vault_passwords import vault_from
+
+    vault = common.passwords.vault = common.passwords.vault or vault_from((), (), False)
+    reader = PlaybookReader([file], vault, ansible_settings(), {})
+    inventory = reader.inventory([str(cluster.store.inventory)])
+    patterns = ["all" if "{" in str(p.hosts) else p.hosts for p in reader.playbooks()[0].plays]
+    hosts = {host.name for pattern in patterns for host in inventory.match(pattern)}
+    selected = [name for name in names or cluster.declaration.names if name in hosts]
+    if (missing := [name for name in names if name not in hosts]) or not selected:
+        raise UsageError(
+            f"nothing was changed, because {file} has no play for {', '.join(missing) or 'a node'}",
+            hint="use `hosts: all` in the playbook",
+        )
+    return selected
+
+
+def _play(common: Settings, cluster: Cluster, file: Path, name: str) -> int:
+    from provision.cli import play
+    from provision.cli.testing.runners import invoke
+
+    copy = replace(common)
+    copy.workspace = common.workspace
+    arguments = ["-i", str(cluster.store.inventory), "--limit", name, "--", str(file)]
+    return invoke(copy, play.command, arguments)

@@ -1,0 +1,69 @@
+"""Plan `provision node upgrade`: update the operating system on one node at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from provision.cluster.act.steps import Action
+from provision.cluster.common_steps import AwaitHealthy
+from provision.cluster.nodes.upgrade_steps import InstallUpdates, Reboot, RunOwnPlaybook
+from provision.cluster.operation import Operation
+from provision.cluster.survey.restart import of_restart
+from provision.cluster.swarm import rolling
+from provision.cluster.swarm.restart_steps import AwaitChecks, Maintain
+from provision.cluster.swarm.upgrade import PackageChange
+from provision.errors import UsageError
+from provision.verify.checks.services import replicas
+
+
+@dataclass(frozen=True, slots=True)
+class System:
+    """The operating system of a node.
+
+    Parameters:
+        updates: None if it has no apt.
+        reboot: why it needs a reboot already, or "".
+    """
+
+    updates: Sequence[PackageChange] | None = ()
+    reboot: str = ""
+
+
+def plan(
+    snapshot: rolling.Snapshot,
+    systems: Mapping[str, System],
+    failing: Collection[str] = (),
+    playbook: RunOwnPlaybook | None = None,
+) -> list[Action[Operation]]:
+    """Return the steps. There are none if all nodes are up to date.
+
+    Parameters:
+        systems: those of the selected nodes.
+        failing: the services that lack replicas already, as findings name them.
+        playbook: runs on each node in place of apt.
+
+    Raises:
+        UsageError: a node has no apt.
+        MachineError: the same as for ``rolling.plan``.
+    """
+    steps = []
+    for name, system in systems.items():
+        work: Action[Operation]
+        if playbook:
+            work = replace(playbook, node=name)
+        elif system.updates is None:
+            raise UsageError(
+                f"cannot install updates on {name}, because it has no apt",
+                hint="use --playbook FILE with a playbook that installs them",
+            )
+        elif system.updates or system.reboot or name in snapshot.interrupted:
+            # Even without updates, this waits for an apt that is still running.
+            work = InstallUpdates(name, system.updates)
+        else:
+            continue
+        steps.append(Maintain(name, [work, Reboot(name, system.reboot)], retry="the same command"))
+    effects = of_restart(snapshot.survey, [step.node for step in steps])
+    stopped = {f"service {effect.name}" for effect in effects if effect.verb == "stop"}
+    waits = [AwaitHealthy(), AwaitChecks([replicas], ignored={*failing, *stopped})]
+    return rolling.plan(snapshot, steps, waits)

@@ -1,0 +1,79 @@
+"""The work of `provision node upgrade` on a node that is out of service."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from provision.agent import reboots, upgrades
+from provision.cluster.act.steps import Action
+from provision.cluster.operation import Operation
+from provision.cluster.swarm.upgrade import PackageChange, call_apt
+from provision.errors import MachineError
+from provision.terminal import clean, quantity
+
+
+@dataclass(frozen=True, slots=True)
+class InstallUpdates(Action[Operation]):
+    """Install the distribution's updates, except those of Docker and Consul."""
+
+    node: str
+    updates: Sequence[PackageChange]
+
+    def describe(self) -> str:
+        return f"install {quantity(len(self.updates), 'update')}"
+
+    def details(self) -> Sequence[str]:
+        return [f"{self.node}: {', '.join(map(str, self.updates))}"] if self.updates else []
+
+    def run(self, operation: Operation, /) -> None:
+        operation.progress(f"{self.node}: installing {quantity(len(self.updates), 'update')}")
+        call_apt(operation, operation.cluster.node(self.node), upgrades.install)
+
+
+@dataclass(frozen=True, slots=True)
+class RunOwnPlaybook(Action[Operation]):
+    """Run a user's playbook on one node.
+
+    Parameters:
+        play: runs it on the node with a name, and returns the exit code of `provision play`.
+    """
+
+    file: str
+    play: Callable[[str], int]
+    node: str = ""
+
+    def describe(self) -> str:
+        return f"run {self.file}"
+
+    def run(self, operation: Operation, /) -> None:
+        try:
+            if self.play(self.node):
+                raise MachineError(f"the playbook {self.file} failed")
+        finally:  # It may have rebooted the node.
+            operation.sessions.reset(operation.cluster.target(self.node))
+
+
+@dataclass(frozen=True, slots=True)
+class Reboot(Action[Operation]):
+    """Reboot a node if it needs that by now, and wait until it has another boot ID."""
+
+    node: str
+    reason: str = ""
+
+    def describe(self) -> str:
+        return f"reboot ({self.reason})" if self.reason else "reboot if necessary"
+
+    def run(self, operation: Operation, /) -> None:
+        if reason := reboot_reason(operation, self.node):
+            operation.progress(f"{self.node}: rebooting ({reason})")
+            try:
+                operation.play("reboot", limit=[self.node])
+            finally:  # A connection may not have noticed the reboot.
+                operation.sessions.reset(operation.cluster.target(self.node))
+
+
+def reboot_reason(operation: Operation, name: str) -> str:
+    """Return why a node needs a reboot, or "". Raises NoAnswer."""
+    node = operation.cluster.node(name)
+    return clean(operation.view.call(node, reboots.reason, action="say whether it needs a reboot"))

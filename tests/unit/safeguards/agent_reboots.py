@@ -1,0 +1,7 @@
+"""Read the need for a reboot from a simulated machine's files."""
+
+from provision.agent import reboots
+
+
+def reason(lab, machine):
+    return reboots.reason(str(machine.root))
