@@ -167,6 +167,18 @@ class Unreachable(ProvisionError):
     exit_code = 4
 
 
+class PasswordMissing(TaskFailed):
+    """sudo or su asks for a password, and none was given."""
+
+
+class PasswordWrong(TaskFailed):
+    """sudo or su rejects the password."""
+
+
+class LoginRefused(Unreachable):
+    """A host answers, but accepts no key or password for the user."""
+
+
 class PythonMissing(Unreachable):
     """A host answers, but has no Python that can run modules."""
 

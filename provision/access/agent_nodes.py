@@ -19,7 +19,14 @@ from provision.access.view import (
     HttpRequest,
     HttpResponse,
 )
-from provision.errors import TaskFailed, Unreachable, UsageError
+from provision.errors import (
+    LoginRefused,
+    PasswordMissing,
+    PasswordWrong,
+    TaskFailed,
+    Unreachable,
+    UsageError,
+)
 from provision.transport.session import Request, Session, Sessions
 from provision.transport.target import Become, Target
 
@@ -52,6 +59,9 @@ class UnreachableNodes:
     Parameters:
         retry: seconds until a node is tried again.
         clock: returns monotonic seconds.
+
+    Attributes:
+        refused: the nodes that answer, but have refused the login.
     """
 
     def __init__(
@@ -59,6 +69,7 @@ class UnreachableNodes:
     ) -> None:
         self._retry = retry
         self._clock = clock
+        self.refused: set[str] = set()
         self._reasons: dict[str, tuple[float, str]] = {}
 
     def note(self, node: str, reason: str) -> None:
@@ -249,6 +260,8 @@ class AgentNodes:
                 if isinstance(error, TaskFailed) and (refusal := _refusal(error, node, become)):
                     self._refusals[node] = refusal
                     raise refusal from None
+                if isinstance(error, LoginRefused):
+                    self._unreachable.refused.add(node)
                 self._unreachable.note(node, error.message)
                 raise Unreachable(error.message, host=node) from None
             if shared:
@@ -258,12 +271,12 @@ class AgentNodes:
 
 def _refusal(error: TaskFailed, node: str, become: Become) -> PasswordRefused | None:
     """Return the error for a missing or wrong password, or None if there is another cause."""
-    if error.message.endswith("asks for a password and none was given"):
+    if isinstance(error, PasswordMissing):
         hint = (
             "add --ask-become-pass (-K) or --become-password-file FILE, or set "
             "ansible_become_password in the inventory and run `provision up INVENTORY`"
         )
-    elif error.message.endswith("the password is wrong"):
+    elif isinstance(error, PasswordWrong):
         owner = "root" if become.method == "su" else "the user who logs in"
         hint = (
             f"give the password of {owner} with --ask-become-pass (-K); if the inventory or -e "

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from provision.errors import Unreachable
+from provision.errors import LoginRefused, Unreachable
 from provision.transport.route import Hop
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ def _refused(hop: Hop, host: str, tried: list[str], accepted_methods: list[str])
     suffix = f" The server accepts: {', '.join(accepted_methods)}." if accepted_methods else ""
     is_node = any(Path(key).with_name("state.json").exists() for key in hop.key_files)
     first = "run `provision status`, which looks for another login; or " if is_node else ""
-    return Unreachable(
+    return LoginRefused(
         f"{hop.where}: permission denied. Tried {offered}.{suffix}",
         host=host,
         hint=f"{first}check the user name, {_authorize_key_hint(hop)}, or set "

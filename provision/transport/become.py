@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from provision.errors import UsageError
+from provision.errors import PasswordMissing, PasswordWrong, TaskFailed, UsageError
 from provision.transport.target import Become
 
 METHODS = ("sudo", "su")
@@ -16,7 +16,18 @@ METHODS = ("sudo", "su")
 WRONG_PASSWORD = r"Sorry, try again|Authentication failure|Authentication failed, try again"  # nosec B105
 """A pattern for what sudo, su and sudo-rs print after a wrong password."""
 
-NO_TERMINAL = "sudo on the node requires a terminal"
+
+class TerminalRequired(TaskFailed):
+    """sudo runs only on a terminal."""
+
+
+class Refusal(NamedTuple):
+    """Why sudo or su refuses, the fix, and the type of error to raise."""
+
+    reason: str
+    hint: str
+    kind: type[TaskFailed] = TaskFailed
+
 
 # Opening a terminal makes it the controlling terminal of the new session. As for the agent's
 # command, the login shell may be csh, so there are no single quotes.
@@ -26,53 +37,49 @@ _WITH_TERMINAL = (
     "preexec_fn=lambda:os.open(name,os.O_RDWR)))"
 )
 
-_REFUSALS = (
-    (
-        r"sudo: (?:command )?not found|sudo: No such file|No such file.*sudo",
+_REFUSALS = {
+    r"sudo: (?:command )?not found|sudo: No such file|No such file.*sudo": Refusal(
         "sudo is not installed on the node",
         "install sudo there, log in as that user, or use become_method: su",
     ),
-    (
-        r"is not in the sudoers file|is not allowed to (?:execute|run)|may not run |I'm afraid I",
+    r"is not in the sudoers file|is not allowed to (?:execute|run)"
+    r"|may not run |I'm afraid I": Refusal(
         "sudo does not allow it",
         "add the user to the sudo group or give it a rule in /etc/sudoers.d",
     ),
-    (
-        r"(?:a terminal|a password|interactive authentication) is required|no password was",
+    r"(?:a terminal|a password|interactive authentication) is required|no password was": Refusal(
         "sudo asks for a password and none was given",
         "set ansible_become_password, use --ask-become-pass, or add a NOPASSWD rule on the node",
+        PasswordMissing,
     ),
-    (
-        r"must have a tty",
-        NO_TERMINAL,
+    r"must have a tty": Refusal(
+        "sudo on the node requires a terminal",
         "remove 'requiretty' from /etc/sudoers on the node",
+        TerminalRequired,
     ),
-    (
-        r"unknown user|user \S+ does not exist|No passwd entry|user '\S+' not found",
+    r"unknown user|user \S+ does not exist|No passwd entry|user '\S+' not found": Refusal(
         "there is no such user on the node",
         "create the user first, or correct become_user",
     ),
-    (
-        r"is your account locked|Account or password is expired|Password expired",
+    r"is your account locked|Account or password is expired|Password expired": Refusal(
         "the account is locked, or its password has expired",
         "run `chage -l USER` as root on the node to see which, and renew it",
     ),
-    (
-        rf"{WRONG_PASSWORD}|incorrect password|incorrect authentication|Authentication token",
+    rf"{WRONG_PASSWORD}|incorrect password|incorrect authentication|Authentication token": Refusal(
         "the password is wrong",
         "check ansible_become_password: use the login user's for sudo, and become_user's for su",
+        PasswordWrong,
     ),
-    (
-        r"(?m)su(?:do)?: (?:invalid|unrecognized) option|^usage: sudo|option requires an argument",
+    r"(?m)su(?:do)?: (?:invalid|unrecognized) option|^usage: sudo"
+    r"|option requires an argument": Refusal(
         "it does not support one of its flags",
         "correct become_flags; the default is -H for sudo and none for su",
     ),
-    (
-        r"must be run from a terminal",
+    r"must be run from a terminal": Refusal(
         "su on the node requires a terminal",
         "use become_method: sudo",
     ),
-)
+}
 
 
 class Elevated(NamedTuple):
@@ -136,11 +143,11 @@ def _flags(become: Become) -> list[str]:
     return [word for word in words if not is_sudo or word not in ("-n", "-S")]
 
 
-def refusal(text: str) -> tuple[str, str] | None:
+def refusal(text: str) -> Refusal | None:
     """Explain an error of sudo or su, with a hint. Return None for other messages."""
-    for pattern, explanation, hint in _REFUSALS:
+    for pattern, explanation in _REFUSALS.items():
         if re.search(pattern, text):
-            return explanation, hint
+            return explanation
     return None
 
 

@@ -9,7 +9,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from provision.errors import Unreachable
+from provision.errors import LoginRefused, Unreachable
 from provision.transport import children, known_hosts, openssh
 from provision.transport.openssh import Settings
 from provision.transport.target import Target
@@ -103,7 +103,8 @@ def login_error(
                 f"its jump host refuses the login: {denied[0]}",
                 f"add the jump host's key to ssh-agent (ssh-add), or {try_it}",
             )
-        return error(*_refusal(target, settings, log, denied[2]))
+        reason, hint = _refusal(target, settings, log, denied[2])
+        return LoginRefused(f"{settings.where}: {reason}", hint=hint, host=target.name)
     silence = "answers, but does not finish the key exchange" if has_answered else "does not answer"
     for problem_row in (*_NETWORK_PROBLEMS, *_HANDSHAKE_PROBLEMS):
         pattern, reason, hint = problem_row

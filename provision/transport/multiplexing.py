@@ -19,7 +19,7 @@ from pathlib import Path
 
 from provision import processes
 from provision.agent.loader import MAGIC
-from provision.errors import Unreachable
+from provision.errors import LoginRefused, Unreachable
 from provision.transport import children, login_errors, openssh, users_master
 from provision.transport.logins import Deadline
 from provision.transport.openssh import as_options
@@ -36,7 +36,7 @@ _OVERRIDES = {"stdinnull": "no", "forkafterauthentication": "no", "sessiontype":
 _FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 
 
-class KeyFileIsOpen(Unreachable):
+class KeyFileIsOpen(LoginRefused):
     """ssh has ignored a private key because other users can read it."""
 
 

@@ -10,10 +10,10 @@ from concurrent.futures import Future
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar
 
-from provision.errors import TaskFailed, Unreachable, UsageError
+from provision.errors import Unreachable, UsageError
 from provision.transport import openssh
 from provision.transport.agent_session import AgentSession
-from provision.transport.become import NO_TERMINAL, elevate, reads_profiles, with_terminal
+from provision.transport.become import TerminalRequired, elevate, reads_profiles, with_terminal
 from provision.transport.become_session import BecomeSession
 from provision.transport.channel import Channel, Connection
 from provision.transport.local import LocalConnection
@@ -307,7 +307,7 @@ def _start_agent(
         facts, inbox = StartUp(channel, target, connection.where, may_install, become, prompt).run()
     except BaseException as error:
         channel.close()
-        if not terminal and isinstance(error, TaskFailed) and NO_TERMINAL in error.message:
+        if not terminal and isinstance(error, TerminalRequired):
             return _start_agent(connection, target, become, may_install, terminal=True)
         raise
     return channel, facts, inbox

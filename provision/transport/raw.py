@@ -15,7 +15,7 @@ import subprocess
 import time
 from typing import Any, cast
 
-from provision.errors import TaskFailed, Unreachable
+from provision.errors import PasswordWrong, TaskFailed, Unreachable
 from provision.transport import children, lazy_invoke
 from provision.transport.become import WRONG_PASSWORD, Elevated, elevate, refusal
 from provision.transport.channel import Connection, InvokeConnection, limited
@@ -167,6 +167,7 @@ def _too_much_output(target: Target) -> TaskFailed:
 
 
 def _refused(become: Become | None, text: str, target: Target) -> TaskFailed:
-    reason, hint = refusal(text) or ("the password is wrong", "check ansible_become_password")
+    wrong = "the password is wrong", "check ansible_become_password", PasswordWrong
+    reason, hint, kind = refusal(text) or wrong
     user = become.user if become else ""
-    return TaskFailed(f"cannot become {user}: {reason}", hint=hint, host=target.name)
+    return kind(f"cannot become {user}: {reason}", hint=hint, host=target.name)

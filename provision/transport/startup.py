@@ -10,8 +10,8 @@ from typing import Any
 
 from provision.agent import protocol
 from provision.agent.loader import MAGIC
-from provision.errors import PythonMissing, TaskFailed, Unreachable
-from provision.transport.become import own_error, refusal
+from provision.errors import PasswordMissing, PythonMissing, TaskFailed, Unreachable
+from provision.transport.become import Refusal, own_error, refusal
 from provision.transport.channel import Channel, limited
 from provision.transport.payload import payload
 from provision.transport.target import Become, Target
@@ -140,10 +140,12 @@ class StartUp:
         del buffer[: buffer.index(self._prompt) + len(self._prompt)]
         if self._become.password is None:
             raise self._cannot_become(
-                "it asks for a password and none was given", "set ansible_become_password"
+                "it asks for a password and none was given",
+                "set ansible_become_password",
+                PasswordMissing,
             )
         if self._password_sent:
-            raise self._cannot_become(*(refusal("incorrect password") or ("", "")))
+            raise self._cannot_become(*(refusal("incorrect password") or Refusal("", "")))
         self._password_sent = True
         self._channel.send(self._become.password.encode() + b"\n")
 
@@ -188,12 +190,14 @@ class StartUp:
             else "log in with `ssh` as the same user, and check that its shell runs commands",
         )
 
-    def _cannot_become(self, reason: str, hint: str) -> TaskFailed:
+    def _cannot_become(
+        self, reason: str, hint: str, kind: type[TaskFailed] = TaskFailed
+    ) -> TaskFailed:
         """Return the error for a refusal by sudo or su. As in Ansible, it only fails the task."""
         assert self._become is not None
         method, user = self._become.method, self._become.user
         message = f"{self._where}: cannot become {user} with {method}: {reason}"
-        return TaskFailed(message, hint=hint, host=self._target.name)
+        return kind(message, hint=hint, host=self._target.name)
 
     def _failed(self, reason: str, hint: str | None = None) -> Unreachable:
         return Unreachable(f"{self._where}: {reason}", hint=hint, host=self._target.name)

@@ -65,6 +65,12 @@ _NOISE = re.compile(
 _CRASH = re.compile(r"^/\S+:\d+:in [`'][^']*': ")
 
 
+class CommandFailed(MachineError):
+    """Vagrant or a hypervisor's tool has failed. ``output`` has its own words."""
+
+    output = ""
+
+
 def error_for(command_line: str, code: int, output: str) -> MachineError:
     """Return the error of a command that failed, with a hint if the problem is known."""
     lines = [_CRASH.sub("", clean(line)) for line in _decode(output).split("\n")]
@@ -72,7 +78,9 @@ def error_for(command_line: str, code: int, output: str) -> MachineError:
     lines = [" ".join(line.split()) for line in lines if line.strip()]
     hints = [hint for pattern, hint in _HINTS.items() if re.search(pattern, " ".join(lines), re.I)]
     message = " ".join(lines[-14:]) or f"exit code {code}"
-    return MachineError(f"`{command_line}` failed: {message}", hint=hints[0] if hints else None)
+    error = CommandFailed(f"`{command_line}` failed: {message}", hint=hints[0] if hints else None)
+    error.output = message
+    return error
 
 
 def clean(line: str) -> str:

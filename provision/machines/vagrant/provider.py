@@ -48,7 +48,8 @@ def _virtualbox() -> list[str]:
             vagrant_version = output_of(["vagrant", "--version"]).strip() or "Vagrant"
             version = ".".join(map(str, virtualbox.version()))
             return [f"{vagrant_version} does not support VirtualBox {version}; {error.hint}"]
-        reason = error.message.partition("failed: ")[2].replace(";", ",") or error.message
+        output = error.output if isinstance(error, messages.CommandFailed) else ""
+        reason = output.replace(";", ",") or error.message
         hint = error.hint or "run `vagrant status --debug` in a Vagrant project to see why"
         return [f"Vagrant cannot use VirtualBox: {reason}; {hint}"]
     return []

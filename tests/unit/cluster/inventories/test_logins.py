@@ -16,7 +16,7 @@ from provision.cli.command_passwords import CommandPasswords
 from provision.cluster.inventories import passwords
 from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.servers import read_servers
-from provision.errors import ProvisionError, TaskFailed
+from provision.errors import ProvisionError
 from provision.inventory import Vault
 from provision.transport.become import refusal
 from provision.transport.target import Become, Target
@@ -174,11 +174,11 @@ class RefusingSudo:
     """Sessions to a node whose sudo prints a text."""
 
     def __init__(self, text: str) -> None:
-        self.reason, self.attempts = (refusal(text) or ("", ""))[0], 0
+        self.refusal, self.attempts = refusal(text), 0
 
     def get(self, target: Target, become: Become) -> Any:
         self.attempts += 1
-        raise TaskFailed(f"cannot become root with sudo: {self.reason}")
+        raise self.refusal.kind(f"cannot become root with sudo: {self.refusal.reason}")
 
 
 @pytest.mark.parametrize("text", ["sudo: a password is required", "Sorry, try again."])
