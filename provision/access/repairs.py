@@ -52,3 +52,9 @@ def by_hand(action: str) -> Repair:
 
 UP = provision("up", to="install and configure the nodes")
 BOOTSTRAP = provision("bootstrap", to="start services, and let nodes join again")
+BOOTSTRAP_CONSUL = provision("bootstrap consul", to="configure Consul, and let agents join again")
+BOOTSTRAP_SWARM = provision("bootstrap swarm", to="configure the swarm, and let nodes join again")
+UNLOCK = provision("swarm unlock", to="let locked managers back into the swarm")
+CONNECT = provision("up", to="start the machine, or show why SSH fails")
+READ_LOGS = by_hand("if this lasts, read `journalctl -u docker -u consul` on the node")
+"""For an error whose cause is unknown, so that no command is known to repair it."""

@@ -113,7 +113,8 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
         except NoAnswer as error:
             failures.append(f"{node.name}: {error.finding.reason}")
     reasons = ", ".join(failures) or "no other node exists"
-    raise NoAnswer(Finding(CLUSTER, "has no swarm manager that answers", reasons))
+    hint = "repair a manager first"
+    raise NoAnswer(Finding(CLUSTER, "has no swarm manager that answers", reasons, hint))
 
 
 def members(view: ClusterView, manager: Node) -> list[Member]:

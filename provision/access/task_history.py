@@ -11,6 +11,7 @@ from typing import Any
 
 from provision.access.swarm import answering_manager, members
 from provision.access.view import ClusterView, NoAnswer, Node
+from provision.agent import health
 
 Task = Mapping[str, Any]
 
@@ -32,7 +33,7 @@ def was_stopped(view: ClusterView, task: Task) -> bool | None:
         if container and task["Status"]["State"] == "complete" and (node := node_of(view, task)):
             root = view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"]
             arguments = root, container, seconds(task["Status"]["Timestamp"])
-            answer = view.probe(node, "health", "was_stopped", arguments, action="read a task")
+            answer = view.call(node, health.was_stopped, *arguments, action="read a task")
             return None if answer is None else bool(answer)
     return None
 

@@ -11,7 +11,14 @@ from typing import Any, NamedTuple, Protocol, Self, TypeVar, TypeVarTuple
 
 from provision import deprecation
 from provision.access.consul_tokens import ConsulTokens
-from provision.access.repairs import Repair
+from provision.access.repairs import (
+    BOOTSTRAP,
+    BOOTSTRAP_CONSUL,
+    BOOTSTRAP_SWARM,
+    CONNECT,
+    Repair,
+    by_hand,
+)
 from provision.agent.engine_api import Body, Engine, Query, query_string
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -132,6 +139,7 @@ class Finding:
         choices: what a person can do, if no such command exists.
         is_final: whether it is certain that waiting does not help.
         is_cause: whether other repairs fail until this is fixed.
+        is_deliberate: whether somebody has set this on purpose, and the cluster works despite it.
     """
 
     node: str
@@ -143,6 +151,7 @@ class Finding:
     choices: tuple[Repair, ...] = ()
     is_final: bool = False
     is_cause: bool = False
+    is_deliberate: bool = False
 
     @property
     def expected(self) -> str:
@@ -163,6 +172,17 @@ class Finding:
             return self.hint or (f"run `{self.repair.line}`" if self.repair else "")
         return f"you have to decide: {'; or '.join(map(str, self.choices))}"
 
+    def with_remedy(self, default: Repair) -> Finding:
+        """Return this finding with a repair or choices. Its own hint counts as a choice."""
+        if self.repair or self.choices:
+            return self
+        if self.unreachable:
+            return replace(self, repair=CONNECT)
+        if default.command and not self.hint:
+            return replace(self, repair=default)
+        hint = self.hint or default.purpose
+        return replace(self, hint=hint, choices=(by_hand(hint),))
+
 
 NO_CONSUL_LEADER = Finding(
     CLUSTER,
@@ -170,6 +190,7 @@ NO_CONSUL_LEADER = Finding(
     "most of its servers must be running",
     "run `provision bootstrap consul` to start them, or `provision recover consul` if most are "
     "permanently lost",
+    repair=BOOTSTRAP_CONSUL,
 )
 NO_SWARM_LEADER = Finding(
     CLUSTER,
@@ -177,6 +198,7 @@ NO_SWARM_LEADER = Finding(
     "most of its managers must be running",
     "run `provision bootstrap swarm` to start them, or `provision recover swarm` if most are "
     "permanently lost",
+    repair=BOOTSTRAP_SWARM,
 )
 
 _NO_LEADER = {
@@ -187,7 +209,13 @@ _NO_LEADER = {
 
 
 class NoAnswer(Exception):
-    """A command or request on a node failed, or the node cannot be reached."""
+    """A command or request on a node failed, or the node cannot be reached.
+
+    Attributes:
+        status: the HTTP status of the response; 0 if there was none.
+    """
+
+    status = 0
 
     def __init__(self, finding: Finding) -> None:
         super().__init__(str(finding))
@@ -204,10 +232,10 @@ class NoAnswer(Exception):
             if text in reason:
                 return cls(finding)
         problem = "cannot be reached" if unreachable else f"cannot {action}"
-        hint = (
-            "run `provision bootstrap` to start the service" if reason == CONNECTION_REFUSED else ""
-        )
-        return cls(Finding(node.name, problem, reason, hint, unreachable))
+        if reason == CONNECTION_REFUSED and not unreachable:
+            hint = "run `provision bootstrap` to start the service"
+            return cls(Finding(node.name, problem, reason, hint, repair=BOOTSTRAP))
+        return cls(Finding(node.name, problem, reason, unreachable=unreachable))
 
 
 @dataclass(frozen=True)
@@ -323,9 +351,10 @@ class ClusterView:
             )
         if response.status >= 400 and not any_status:
             text = _message(response.body).strip()[:200]
-            raise NoAnswer.for_action(
-                action, node, f"HTTP status {response.status}: {text}".rstrip(": ")
-            )
+            reason = f"HTTP status {response.status}: {text}".rstrip(": ")
+            error = NoAnswer.for_action(action, node, reason)
+            error.status = response.status
+            raise error
         return response.body
 
     def json(self, node: Node, request: HttpRequest, *, action: str) -> Any:
@@ -345,6 +374,19 @@ class ClusterView:
             action: what the requests do, for errors.
         """
         return _SessionEngine(self, node, action, timeout)
+
+    def ask_each(
+        self, nodes: Sequence[Node], ask: Callable[[Node], Result]
+    ) -> tuple[dict[Node, Result], list[Finding]]:
+        """Call ``ask`` for nodes in parallel. Return the answers in order, and the failures."""
+        answers: dict[Node, Result] = {}
+
+        def collect(node: Node) -> tuple[()]:
+            answers[node] = ask(node)
+            return ()
+
+        failures = self.for_each(nodes, collect)
+        return {node: answers[node] for node in nodes if node in answers}, failures
 
     def for_each(
         self, nodes: Sequence[Node], check_node: Callable[[Node], Iterable[Finding]]

@@ -17,9 +17,8 @@ import socket
 import struct
 import threading
 import time
-from typing import Any, Callable, Dict, List, Mapping, Sequence, Set, Tuple
+from typing import Any, Dict, List, Mapping, Sequence, Set, Tuple
 
-from provision.agent import firewalls
 from provision.agent.facts import network, sources
 
 LIFETIME = 300.0
@@ -293,11 +292,3 @@ def _address_of(text: str, interfaces: Mapping[str, List[Any]]) -> str:
         if interface == name:
             return (f"[{address}]" if colon and ":" in address else address) + colon + port
     return text
-
-
-STEPS: Dict[str, Callable[..., Any]] = {
-    "watch": watch,
-    "send": send,
-    "arrivals": arrivals,
-    "firewalls": firewalls.find,
-}

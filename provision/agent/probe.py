@@ -11,6 +11,7 @@ import os
 import socket
 import ssl
 import struct
+import subprocess
 import tempfile
 import time
 from typing import Any, Callable, Dict, List
@@ -132,16 +133,35 @@ def _consul_records(name: str, wanted: int, family: int) -> List[str]:
     return addresses
 
 
+def accepting_ports(address: str, ports: List[int]) -> List[int]:
+    """Return the TCP ports that accept connections. A whole range takes only one timeout."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    def accepts(port: int) -> bool:
+        try:
+            socket.create_connection((address, port), 2).close()
+        except OSError:
+            return False
+        return True
+
+    with ThreadPoolExecutor(200) as pool:
+        return [port for port, is_open in zip(ports, pool.map(accepts, ports)) if is_open]
+
+
+def lacks_rules(file: str, table: str) -> bool:
+    """Return whether a file of nftables exists, but its table is not loaded."""
+    if not os.path.exists(file):
+        return False
+    command = ["/usr/sbin/nft", "list", "chain", *table.split(), "input"]
+    try:
+        return subprocess.run(command, capture_output=True, check=False).returncode != 0
+    except FileNotFoundError:
+        return True
+
+
 def restart(step: str, arguments: List[Any]) -> Any:
     """Run a step of a restart of Docker. See ``provision.agent.restart``."""
     from provision.agent.restart import STEPS
-
-    return STEPS[step](*arguments)
-
-
-def network(step: str, arguments: List[Any]) -> Any:
-    """Run a step of a test of the network. See ``provision.agent.network_probe``."""
-    from provision.agent.network_probe import STEPS
 
     return STEPS[step](*arguments)
 
@@ -166,18 +186,7 @@ def call(module: str, function: str, arguments: List[Any]) -> Any:
 
 
 PROBES: Dict[str, Callable[..., Any]] = {
-    function.__name__: function
-    for function in (
-        open_port,
-        validity,
-        answers_plain_rpc,
-        consul_addresses,
-        restart,
-        network,
-        data,
-        health,
-        call,
-    )
+    function.__name__: function for function in (restart, data, health, call)
 }
 
 SPEC = Spec(

@@ -17,7 +17,7 @@ from typing import Any, cast
 
 from provision.errors import PasswordWrong, TaskFailed, Unreachable
 from provision.transport import children, lazy_invoke
-from provision.transport.become import WRONG_PASSWORD, Elevated, elevate, refusal
+from provision.transport.become import WRONG_PASSWORD, Elevated, elevate, explain
 from provision.transport.channel import Connection, InvokeConnection, limited
 from provision.transport.login_errors import last_lines
 from provision.transport.multiplexing import OpenSshConnection
@@ -168,6 +168,6 @@ def _too_much_output(target: Target) -> TaskFailed:
 
 def _refused(become: Become | None, text: str, target: Target) -> TaskFailed:
     wrong = "the password is wrong", "check ansible_become_password", PasswordWrong
-    reason, hint, kind = refusal(text) or wrong
+    reason, hint, kind = explain(text) or wrong
     user = become.user if become else ""
     return kind(f"cannot become {user}: {reason}", hint=hint, host=target.name)

@@ -11,7 +11,7 @@ from typing import Any
 from provision.agent import protocol
 from provision.agent.loader import MAGIC
 from provision.errors import PasswordMissing, PythonMissing, TaskFailed, Unreachable
-from provision.transport.become import Refusal, own_error, refusal
+from provision.transport.become import Refusal, explain, own_error
 from provision.transport.channel import Channel, limited
 from provision.transport.payload import payload
 from provision.transport.target import Become, Target
@@ -145,7 +145,7 @@ class StartUp:
                 PasswordMissing,
             )
         if self._password_sent:
-            raise self._cannot_become(*(refusal("incorrect password") or Refusal("", "")))
+            raise self._cannot_become(*(explain("incorrect password") or Refusal("", "")))
         self._password_sent = True
         self._channel.send(self._become.password.encode() + b"\n")
 
@@ -163,7 +163,7 @@ class StartUp:
         text = self._inbox.buffer.decode("utf-8", "replace").strip()
         status = self._channel.exit_status(2.0)
         python = self._target.python
-        if self._become and (reason := refusal(text)):
+        if self._become and (reason := explain(text)):
             return self._cannot_become(*reason)
         if status == 127 or re.search(rf"{re.escape(python)}.*not found", text):
             return PythonMissing(

@@ -8,7 +8,7 @@ from typing import Any
 
 from testinfra.backend.base import BaseBackend
 
-from provision.access.view import UNREACHABLE, ClusterView
+from provision.access.view import UNREACHABLE, ClusterView, Finding
 from provision.deprecation import warn
 from provision.errors import Unreachable, UsageError
 
@@ -67,5 +67,8 @@ class NodeBackend(BaseBackend):  # type: ignore[misc]
         answer = access.run(self.hostname, command, stdin)
         # The command itself can exit with this status, too.
         if answer.rc == UNREACHABLE and access.run(self.hostname, "true").rc == UNREACHABLE:
-            raise Unreachable(f"{self.hostname} cannot be reached: {answer.stderr}")
+            finding = Finding(self.hostname, "cannot be reached", answer.stderr, unreachable=True)
+            error = Unreachable(str(finding))
+            vars(error).update(findings=[finding])  # The result of a built-in test keeps them.
+            raise error
         return self.result(answer.rc, self.encode(command), answer.stdout, answer.stderr)

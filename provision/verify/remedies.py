@@ -1,34 +1,19 @@
-"""Give every finding its repair or its choices, and select the command to run first."""
+"""Select the repair to run first, and describe findings for programs."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Any
 
-from provision.access.repairs import BOOTSTRAP, Repair, by_hand
+from provision.access.repairs import BOOTSTRAP, BOOTSTRAP_CONSUL, BOOTSTRAP_SWARM, READ_LOGS, Repair
 from provision.access.view import Finding
 
-_BEYOND_BOOTSTRAP = {
-    *("docker.renewal", "docker.versions", "docker.storage driver is overlay", "consul.versions"),
-    *("swarm.services", "swarm.restarts", "swarm.data", "swarm.published"),
-    *("swarm.overlay", "swarm.mtu", "swarm.address"),
-}
+_BOOTSTRAPS = {BOOTSTRAP, BOOTSTRAP_CONSUL, BOOTSTRAP_SWARM}
 
 
-def is_repairable(check: str) -> bool:
-    """Return whether `bootstrap` repairs the findings of a check that name nothing else."""
-    return check.startswith(("docker.", "consul.", "swarm.")) and check not in _BEYOND_BOOTSTRAP
-
-
-def completed(check: str, finding: Finding) -> Finding:
-    """Return a finding that has either a repair or choices."""
-    if finding.repair or finding.choices:
-        return finding
-    if is_repairable(check):
-        return replace(finding, repair=BOOTSTRAP)
-    action = finding.hint or "repair the other findings, or the reason that this one gives"
-    return replace(finding, choices=(by_hand(action),))
+def may_be_network(findings: Iterable[Finding]) -> bool:
+    """Return whether blocked ports could explain findings: nodes drop out, or requests fail."""
+    return any(f.repair in _BOOTSTRAPS or READ_LOGS in f.choices for f in findings)
 
 
 def first(findings: Iterable[Finding]) -> Repair | None:
@@ -41,12 +26,12 @@ def first(findings: Iterable[Finding]) -> Repair | None:
     if not all(cause.repair for cause in causes):
         return None
     repairs = [finding.repair for finding in causes or findings if finding.repair]
-    return BOOTSTRAP if BOOTSTRAP in repairs else next(iter(repairs), None)
+    return BOOTSTRAP if _BOOTSTRAPS.intersection(repairs) else next(iter(repairs), None)
 
 
 def document(cluster: str, check: str, finding: Finding) -> dict[str, Any]:
     """Return a finding for --json."""
-    finding = completed(check, finding)
+    finding = finding.with_remedy(READ_LOGS)
     return {
         "check": check,
         "subject": finding.node,

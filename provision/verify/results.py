@@ -6,12 +6,12 @@ import traceback
 from collections.abc import Iterable, Sequence
 from dataclasses import astuple, dataclass, replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from provision.access.view import Finding
-from provision.errors import Location, Unreachable
+from provision.access.repairs import READ_LOGS
+from provision.access.view import CLUSTER, Finding, NoAnswer
+from provision.errors import Location
 from provision.terminal import clean
 from provision.verify import failures
 from provision.verify.checks.base import Check
@@ -108,11 +108,11 @@ def result_of_test(
     )
     if report.outcome != "failed":
         return result
-    if item.path.parent == SUITE:
-        result = replace(result, message=_message(report, tracebacks))
-        default = Finding(result.node or "the cluster", "fails the check", result.message)
-        return Failure(result, getattr(error, "findings", [default]))
     at, reason = failures.describe_test(item, report, error)
+    if item.path.parent == SUITE:
+        findings = [f.with_remedy(READ_LOGS) for f in _findings(error, result.node, reason)]
+        message = report.longreprtext if tracebacks else "\n".join(map(str, findings))
+        return Failure(replace(result, message=message), findings)
     if report.when == "teardown":
         reason += "\n  (in the teardown of a fixture)"
     names = [node.name for node in item.listchain() if isinstance(node, pytest.Class)]
@@ -120,6 +120,13 @@ def result_of_test(
     test = "::".join([failures.shown_path(item.path), *names, item.name])
     test = test.removesuffix(f"[{result.node}]")
     return OwnFailure(replace(result, message=_own_message(reason, report, tracebacks)), test, at)
+
+
+def _findings(error: BaseException | None, node: str, reason: str) -> Sequence[Finding]:
+    """Return the findings behind the exception of a built-in test."""
+    if isinstance(error, NoAnswer):
+        return [error.finding]
+    return getattr(error, "findings", [Finding(node or CLUSTER, "fails the check", reason)])
 
 
 def with_teardown(earlier: CheckResult, later: CheckResult) -> CheckResult:
@@ -174,41 +181,3 @@ def _own_message(
 def area_of(node: pytest.Item | pytest.Collector) -> str:
     """Return the area that a test or a test file belongs to."""
     return node.path.stem.removeprefix("test_")
-
-
-def _message(report: pytest.TestReport | pytest.CollectReport, tracebacks: bool) -> str:
-    longrepr: Any = report.longrepr
-    crash = getattr(longrepr, "reprcrash", None)
-    if crash is None or tracebacks:
-        return report.longreprtext
-    text = str(crash.message)
-    if text.startswith(_UNREACHABLE):
-        return text.removeprefix(_UNREACHABLE)
-    place = f"{crash.path}:{crash.lineno}: "
-    if text.startswith(_FAILED):
-        # provision's own tests fail with pytrace=False. Such messages need no location.
-        is_complete = longrepr.reprtraceback.reprentries[0].style == "value"
-        return ("" if is_complete else place) + text.removeprefix(_FAILED)
-    return _failed_line(longrepr, text) or place + text
-
-
-_FAILED = "Failed: "
-"""The prefix of the message of pytest.fail."""
-
-_UNREACHABLE = f"{Unreachable.__module__}.{Unreachable.__qualname__}: "
-"""The prefix of the message for a node that cannot be reached."""
-
-
-def _failed_line(longrepr: Any, text: str) -> str:
-    """Return the line of the test that failed and the reason; "" if the line is unknown."""
-    entry = longrepr.reprtraceback.reprentries[0]
-    place = getattr(entry, "reprfileloc", None)
-    source = next((line[1:].strip() for line in entry.lines if line.startswith(">")), "")
-    if place is None or not source:
-        return ""
-    reason = text.partition("\n")[0].removeprefix("AssertionError: ")
-    reason = reason.partition(" for CommandResult(")[0]
-    # For an assert without a message, pytest's reason may only repeat the source line, or contain
-    # the representation of an object.
-    is_useless = reason in {"assert False", "assert not True", source} or "<" in reason
-    return f"{place.path}:{place.lineno}: {source}" + ("" if is_useless else f" ({reason})")

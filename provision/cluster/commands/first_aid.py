@@ -21,7 +21,7 @@ from provision.cluster.swarm.comeback import on_node
 from provision.cluster.swarm.state import read_identity
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
-from provision.verify.checks import programs
+from provision.verify.checks import deliberate, programs
 from provision.verify.checks.programs import Trouble
 from provision.waiting import attempts
 
@@ -90,6 +90,8 @@ def _troubles(operation: Operation, program: str) -> list[Trouble]:
         for _ in attempts(SETTLE_TIMEOUT, 1):
             state = snapshot.of(view, node, programs.PARTS[program])
             trouble = programs.diagnose(node, program, state)
+            if trouble:
+                deliberate.refuse(deliberate.obstacles(view, node, program))
             if trouble is None and state.docker.swarm.get("LocalNodeState") == "locked":
                 return _expired(operation, node)
             if trouble is None or trouble.reason or trouble.files or trouble.is_off:

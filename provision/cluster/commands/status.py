@@ -34,6 +34,7 @@ from provision.verify import remedies
 from provision.verify.checks import (
     consul,
     consul_security,
+    deliberate,
     network,
     network_agents,
     programs,
@@ -59,6 +60,8 @@ __all__ = [
 
 CHECKS_AT_ONCE = 8
 
+_MEMBERSHIP = (consul.members, consul.peers, swarm.identity, swarm.nodes)
+
 
 def repair(
     nodes: Sequence[NodeStatus],
@@ -75,10 +78,12 @@ def repair(
         origin: the source of an imported cluster, which only its home can repair.
         findings: the findings of these checks, each with its check's name.
     """
-    if origin:  # What looks like a decision may only be an outdated list of nodes.
-        findings = ()
-    findings = findings or [(name, Finding("", "")) for name in failed]
-    step = _repair_at_home(nodes, failed, [remedies.completed(*entry) for entry in findings])
+    if origin:  # It can repair its services, and its home decides about causes.
+        findings = [(n, f) for n, f in findings if f.repair and n != services.replicas.name]
+    step = _repair_at_home(nodes, failed, [finding for _, finding in findings])
+    if origin and any(check.name in failed for check in _MEMBERSHIP):
+        # What looks like a decision may only be an outdated list of nodes.
+        step = step or ("provision status", "")
     if step is None or origin is None:
         return step
     purpose = (
@@ -207,12 +212,12 @@ def status(workspace: Path, name: str) -> Status:
     Raises:
         UsageError: the cluster does not exist.
     """
-    result = _status(cluster := Cluster.open(workspace, name))
-    refusing = [node.name for node in result.nodes if login_choice.is_refusal(node.problem)]
-    return _status(cluster) if refusing and login_choice.fall_back(cluster, refusing) else result
+    result, refusing = _status(cluster := Cluster.open(workspace, name))
+    return _status(cluster)[0] if refusing and login_choice.fall_back(cluster, refusing) else result
 
 
-def _status(cluster: Cluster) -> Status:
+def _status(cluster: Cluster) -> tuple[Status, list[str]]:
+    """Return the status, and the names of the nodes that refuse their login."""
     rows = node_rows(cluster)
     any_running = any(row.state == "running" for row in rows)
     # Never retry, so that `status` connects to each node only once.
@@ -230,6 +235,7 @@ def _status(cluster: Cluster) -> Status:
         work = pool.submit(
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
         )
+        notices = pool.submit(lambda: deliberate.notices(view) if any_running else [])
         if any_running:
             consul_checks = (
                 *consul.checks(view.consul),
@@ -254,32 +260,32 @@ def _status(cluster: Cluster) -> Status:
             if _finished(listed_services, checks):  # They may have started since they were listed.
                 listed_services, port_checks = _list_services(view)
             checks = _without_unformed([*checks, *port_checks], rows[0].unformed)
-            needs_repair = any(
-                check.findings and remedies.is_repairable(check.name) for check in checks
-            )
+            needs_repair = remedies.may_be_network(f for check in checks for f in check.findings)
             declared = replace(view, variables=partial(declared_variables, cluster))
             if needs_repair and (causes := network.find_blocked(declared)):
                 ports = CheckStatus(network.ports.name, network.ports.description, causes)
                 checks = [ports, *checks]
         unfinished = work.result()
     rows = [replace(row, problem=unreachable.reason(row.name) or row.problem) for row in rows]
-    if not origins.read(cluster.store) and (refused := list(refused_logins(cluster, rows))):
+    refusing = [row for row in rows if row.name in unreachable.refused]
+    if not origins.read(cluster.store) and (refused := list(refused_logins(cluster, refusing))):
         checks = [CheckStatus("machine.login", "every node accepts the login", refused), *checks]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
     origin, warnings = origins.read(cluster.store), versions.warnings(cluster)
-    return Status(
+    result = Status(
         cluster,
         rows,
         checks,
         certificates,
         origin,
-        [*warnings, *_finished(listed_services, checks)],
+        [*warnings, *map(str, notices.result()), *_finished(listed_services, checks)],
         listed_services,
         unfinished,
         LastBackup.read(cluster.store),
         LastRestoreDrill.read(cluster.store),
     )
+    return result, [row.name for row in refusing]
 
 
 def _finished(

@@ -104,7 +104,7 @@ def verify(
             return [fault for fault in faults if fault.is_lasting]
 
         swarm_faults = [
-            Finding(fault.node, fault.problem)
+            Finding(fault.node, fault.problem, hint="run `provision status` for the repair")
             for node in nodes
             for fault in lasting_faults("swarm", node.name)
         ]

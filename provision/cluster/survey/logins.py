@@ -20,7 +20,7 @@ _ALLOW_ROOT = (
 
 def refused_logins(cluster: Cluster, nodes: Sequence[NodeStatus]) -> Iterator[Finding]:
     """Yield a finding per node. Somebody has closed that login, so provision does not open it."""
-    for node in (node for node in nodes if "permission denied" in node.problem.lower()):
+    for node in nodes:
         driver, user = cluster.driver, cluster.endpoints[node.name].user
         driver = driver.of(node.name) if isinstance(driver, CompositeDriver) else driver
         way = repairs.by_hand(

@@ -8,16 +8,15 @@ from collections.abc import Iterator
 from provision.access import repairs
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent import probe
 from provision.agent.survey.network import RULES, TABLE
 from provision.agent.survey.owner import MARK
 from provision.verify.checks.base import Check, check
 
-_RULES_SCRIPT = (
-    f"[ ! -e {RULES} ] || /usr/sbin/nft list chain {TABLE} input >/dev/null || echo open"
+
+@check(
+    "swarm.address", "the swarm advertises each node's cluster address", repair=repairs.READ_LOGS
 )
-
-
-@check("swarm.address", "the swarm advertises each node's cluster address")
 def advertised(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
         swarm = swarm_of(view, node)
@@ -45,11 +44,14 @@ def _is_own_swarm(view: ClusterView, node: Node) -> bool:
         return False
 
 
-@check("swarm.restriction", "nodes that restrict the cluster's ports have loaded their rules")
+@check(
+    "swarm.restriction",
+    "nodes that restrict the cluster's ports have loaded their rules",
+    repair=repairs.READ_LOGS,
+)
 def restriction(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
-        answer = view.output(node, "sh", "-c", _RULES_SCRIPT, action="run nft")
-        if answer.strip() == "open":
+        if view.call(node, probe.lacks_rules, RULES, TABLE, action="run nft"):
             yield Finding(
                 node.name,
                 "does not restrict the cluster's ports",

@@ -64,12 +64,15 @@ class Check:
         find: returns the findings that contradict the description.
         slow: whether the check starts containers. Such a check takes seconds and does its own
             retries.
+        repair: the remedy of findings that name none: a command that repairs all of them, or else
+            what a person can do.
     """
 
     name: str
     description: str
     find: Callable[[ClusterView], Iterable[Finding]]
     slow: bool = False
+    repair: Repair | None = None
 
     claim = deprecation.attribute("description")
     check = deprecation.attribute("find")
@@ -77,19 +80,25 @@ class Check:
     def findings(self, view: ClusterView) -> list[Finding]:
         """Return the findings that contradict the description; none if the check passes."""
         try:
-            return list(self.find(view))
+            findings = list(self.find(view))
         except NoAnswer as error:
-            return [error.finding]
+            findings = [error.finding]
+        return [f.with_remedy(self.repair) for f in findings] if self.repair else findings
 
-    def settle(self, view: ClusterView, timeout: float, interval: float = 0.2) -> list[Finding]:
+    def settle(
+        self, view: ClusterView, timeout: float, interval: float = 0.2, *, tolerant: bool = False
+    ) -> list[Finding]:
         """Repeat the check until it passes or ``timeout`` seconds elapse; return the findings.
 
         A slow check runs only once, because it does its own retries.
+
+        Parameters:
+            tolerant: accept the states that somebody has set on purpose.
         """
         deadline = time.monotonic() + (0 if self.slow else timeout)
         while True:
             check_began = time.monotonic()
-            findings = self.findings(view)
+            findings = [f for f in self.findings(view) if not (tolerant and f.is_deliberate)]
             if all(f.is_final or view.is_lasting(self.name, f.node) for f in findings):
                 return findings
             now = time.monotonic()
@@ -100,7 +109,7 @@ class Check:
 
 @deprecation.keywords(claim="description")
 def check(
-    name: str, description: str, *, slow: bool = False
+    name: str, description: str, *, slow: bool = False, repair: Repair | None = None
 ) -> Callable[[Callable[[ClusterView], Iterable[Finding]]], Check]:
     """Turn a function that returns findings into a Check."""
-    return lambda find: Check(name, description, find, slow)
+    return lambda find: Check(name, description, find, slow, repair)

@@ -12,34 +12,34 @@ import json
 import secrets
 import time
 from collections.abc import Callable, Iterator
+from functools import cache
 
 from provision import grouping, hostport
 from provision.access import repairs
 from provision.access.consul_tokens import ConsulTokens
+from provision.access.repairs import BOOTSTRAP_CONSUL, READ_LOGS
 from provision.access.view import CLUSTER, NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
+from provision.agent import probe
 from provision.verify.checks import consul_api as api
-from provision.verify.checks import consul_security
+from provision.verify.checks import consul_security, deliberate
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.peers import PEERS
 
 
-@check("consul.leader", "every node names the same Consul leader, one of the servers")
+@check(
+    "consul.leader",
+    "every node names the same Consul leader, one of the servers",
+    repair=BOOTSTRAP_CONSUL,
+)
 def leader(view: ClusterView) -> Iterator[Finding]:
     """Compare ``/v1/status/leader``. The answer comes from raft, and is empty without a quorum."""
-    leader_by_node: dict[str, str] = {}
-
-    def check_node(node: Node) -> Iterator[Finding]:
-        address = api.json(view, node, "/v1/status/leader", action="ask for the Consul leader")
-        if not address:
-            yield Finding(node.name, NO_CONSUL_LEADER.problem)
-        else:
-            leader_by_node[node.name] = str(address)
-
-    findings = view.for_each(view.nodes, check_node)
-    if not leader_by_node and any(f.problem == NO_CONSUL_LEADER.problem for f in findings):
-        findings = [f for f in findings if f.problem != NO_CONSUL_LEADER.problem]
+    answers, failures = view.ask_each(view.nodes, lambda node: api.leader(view, node))
+    leader_by_node = {node.name: address for node, address in answers.items() if address}
+    if answers and not leader_by_node:
         yield NO_CONSUL_LEADER
-    yield from findings
+    else:
+        yield from (Finding(n.name, NO_CONSUL_LEADER.problem) for n in answers if not answers[n])
+    yield from failures
     if len(set(leader_by_node.values())) > 1:
         opinions = [f"{node} says {address}" for node, address in sorted(leader_by_node.items())]
         groups = grouping.grouped(opinions, grouping.first_word, lambda text: text.split()[-1])
@@ -51,13 +51,13 @@ def leader(view: ClusterView) -> Iterator[Finding]:
             yield Finding(node_name, f"follows the unknown Consul leader {address}")
 
 
-_BOOTSTRAP_HINT = "run `provision bootstrap consul`"
 _ROTATE = repairs.provision("consul rotate gossip", to="give all nodes one new gossip key")
 
 
 @check(
     "consul.autopilot",
     "autopilot reports all servers as healthy voters, with the expected failure tolerance",
+    repair=BOOTSTRAP_CONSUL,
 )
 def autopilot(view: ClusterView) -> Iterator[Finding]:
     yield from try_servers(view, lambda server: _autopilot(view, server))
@@ -71,12 +71,12 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
         state = states.get(server.name)
         if state is None:
             unhealthy = True
-            yield Finding(server.name, "is not among Consul's servers", hint=_BOOTSTRAP_HINT)
+            yield Finding(server.name, "is not among Consul's servers")
         elif not (state.get("Healthy") and state.get("Voter")):
             unhealthy = True
             fields = ("Healthy", "Voter", "SerfStatus")
             reason = ", ".join(f"{field}={state.get(field)}" for field in fields)
-            yield Finding(server.name, "is not a healthy Consul server", reason, _BOOTSTRAP_HINT)
+            yield Finding(server.name, "is not a healthy Consul server", reason)
     needed, tolerance = (len(view.servers) - 1) // 2, health.get("FailureTolerance", -1)
     if tolerance < needed and not unhealthy:  # unhealthy servers already have findings
         yield Finding(CLUSTER, f"has a Consul failure tolerance of {tolerance} instead of {needed}")
@@ -87,7 +87,11 @@ def _autopilot(view: ClusterView, node: Node) -> Iterator[Finding]:
         yield Finding(CLUSTER, f"has Consul servers in different raft terms: {terms_text}")
 
 
-@check("consul.peers", "the raft peers are exactly the inventory's servers, one of them leader")
+@check(
+    "consul.peers",
+    "the raft peers are exactly the inventory's servers, one of them leader",
+    repair=BOOTSTRAP_CONSUL,
+)
 def peers(view: ClusterView) -> Iterator[Finding]:
     yield from try_servers(view, lambda server: _peers(view, server))
 
@@ -101,7 +105,7 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
     expected = {server.name: hostport.join(server.address, 8300) for server in view.servers}
     for name, address in expected.items():
         if name not in actual:
-            yield Finding(name, "is not a voting raft peer of Consul", hint=_BOOTSTRAP_HINT)
+            yield Finding(name, "is not a voting raft peer of Consul")
         elif actual[name] != address:
             yield Finding(name, f"is a raft peer at {actual[name]} instead of {address}")
     for name in sorted(actual.keys() - expected.keys()):
@@ -116,7 +120,11 @@ def _peers(view: ClusterView, node: Node) -> Iterator[Finding]:
         yield Finding(CLUSTER, f"has {number}", ", ".join(leaders))
 
 
-@check("consul.members", "the alive members are exactly the declared nodes, at their addresses")
+@check(
+    "consul.members",
+    "the alive members are exactly the declared nodes, at their addresses",
+    repair=BOOTSTRAP_CONSUL,
+)
 def members(view: ClusterView) -> Iterator[Finding]:
     """Ask the servers and a few clients, because each answer lists all nodes.
 
@@ -135,7 +143,8 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
     for other in view.nodes:
         row = alive.get(other.name)
         if row is None:
-            yield Finding(other.name, "is not alive in Consul", hint=_BOOTSTRAP_HINT)
+            problem = "has left Consul" if other.name in left else "is not alive in Consul"
+            yield Finding(other.name, problem)
         elif row["Addr"] != other.address:
             problem = f"has the Consul address {row['Addr']} instead of {other.address}"
             yield Finding(other.name, problem)
@@ -158,7 +167,11 @@ def _undeclared(name: str) -> tuple[repairs.Repair, ...]:
 ALIVE, _LEFT = 1, 3  # serf.MemberStatus
 
 
-@check("consul.kv", "a key written through one server is read consistently through every node")
+@check(
+    "consul.kv",
+    "a key written through one server is read consistently through every node",
+    repair=READ_LOGS,
+)
 def kv(view: ClusterView) -> Iterator[Finding]:
     yield from try_servers(view, lambda server: _kv(view, server))
 
@@ -205,22 +218,34 @@ def _remove_leftovers(view: ClusterView, server: Node) -> None:
             api.request(view, server, f"/v1/kv/{key}", method="DELETE")
 
 
-@check("consul.dns", "consul.service.consul resolves to every server on every node")
+@check(
+    "consul.dns",
+    "consul.service.consul resolves to every server on every node",
+    repair=BOOTSTRAP_CONSUL,
+)
 def dns(view: ClusterView) -> Iterator[Finding]:
     name = "consul.service.consul"
 
+    @cache
+    def absence(server: Node) -> list[Finding]:
+        symptom = Finding(server.name, f"is missing from the addresses of {name}")
+        causes = deliberate.out_of_dns(view, server) or [symptom]
+        return [finding for finding in causes if not finding.is_deliberate]
+
     def check_node(node: Node) -> Iterator[Finding]:
-        addresses = view.probe(node, "consul_addresses", name, action=f"resolve {name}")
+        addresses = view.call(node, probe.consul_addresses, name, action=f"resolve {name}")
         for server in view.servers:
             if server.address not in addresses:
-                yield Finding(server.name, f"is missing from the addresses of {name}")
+                yield from absence(server)
         if unknown := sorted(set(addresses) - {server.address for server in view.servers}):
             yield Finding(node.name, f"resolves {name} to unknown servers", ", ".join(unknown))
 
     yield from view.for_each(view.nodes, check_node)
 
 
-@check("consul.encryption", "gossip is encrypted on every node, with one key")
+@check(
+    "consul.encryption", "gossip is encrypted on every node, with one key", repair=BOOTSTRAP_CONSUL
+)
 def encryption(view: ClusterView) -> Iterator[Finding]:
     """Read ``/v1/operator/keyring``, which counts the members that hold each key, per pool."""
     yield from try_servers(view, lambda server: _encryption(view, server))
@@ -262,7 +287,7 @@ def try_servers(
     yield from failures
 
 
-@check("consul.snapshot", "Consul can save a complete snapshot of its state")
+@check("consul.snapshot", "Consul can save a complete snapshot of its state", repair=READ_LOGS)
 def snapshot(view: ClusterView) -> Iterator[Finding]:
     yield from try_servers(view, lambda server: _snapshot(view, server))
 

@@ -66,6 +66,11 @@ def json(
     return view.json(node, _request(view, path, method, body, token), action=action)
 
 
+def leader(view: ClusterView, node: Node) -> str:
+    """Return the leader's address according to a node, or "". Raises NoAnswer."""
+    return str(json(view, node, "/v1/status/leader", action="ask for the Consul leader") or "")
+
+
 def server_health(view: ClusterView, node: Node) -> dict[str, Any]:
     """Return autopilot's report of the servers, and wait for it if the leader is new.
 

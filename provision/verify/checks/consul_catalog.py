@@ -12,8 +12,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.repairs import BOOTSTRAP_CONSUL
 from provision.access.view import NO_CONSUL_LEADER, ClusterView, Finding, NoAnswer, Node
-from provision.verify.checks import consul
+from provision.agent import probe
+from provision.verify.checks import consul, deliberate
 from provision.verify.checks import consul_api as api
 from provision.verify.checks.base import check
 from provision.waiting import attempts
@@ -25,7 +27,6 @@ OTHER_ID = "has the ID of an earlier node in Consul's catalog"
 DNS_TIMEOUT = 5.0
 """Seconds for a new service to reach the server that answers DNS queries."""
 
-_HINT = "run `provision bootstrap consul`"
 _REGISTER, _DEREGISTER = "/v1/catalog/register", "/v1/catalog/deregister"
 _ALIVE_CHECK = {
     "CheckID": "serfHealth",
@@ -124,23 +125,34 @@ def read_mismatches(view: ClusterView, server: Node) -> list[Mismatch]:
     return list(mismatches(listed, rows("/v1/agent/members"), {node.name for node in view.nodes}))
 
 
-@check("consul.catalog", "the catalog lists every agent with its present ID, address and role")
+@check(
+    "consul.catalog",
+    "the catalog lists every agent with its present ID, address and role",
+    repair=BOOTSTRAP_CONSUL,
+)
 def catalog(view: ClusterView) -> Iterator[Finding]:
     def ask(server: Node) -> Iterator[Finding]:
         for mismatch in read_mismatches(view, server):
-            yield Finding(mismatch.node, mismatch.problem, hint=_HINT)
+            yield Finding(mismatch.node, mismatch.problem)
 
     yield from consul.try_servers(view, ask)
 
 
-@check("consul.registration", "a service that is registered through any agent is found by DNS")
+@check(
+    "consul.registration",
+    "a service that is registered through any agent is found by DNS",
+    repair=BOOTSTRAP_CONSUL,
+)
 def registration(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.nodes, lambda node: _registration(view, node))
 
 
 def _registration(view: ClusterView, node: Node) -> Iterator[Finding]:
-    if not api.json(view, node, "/v1/status/leader", action="ask for the Consul leader"):
+    if not api.leader(view, node):
         raise NoAnswer(NO_CONSUL_LEADER)
+    if causes := deliberate.out_of_dns(view, node):
+        yield from (finding for finding in causes if not finding.is_deliberate)
+        return
     name = f"provision-probe-{secrets.token_hex(8)}"
     # If this process is killed, the check expires and the agent removes the service.
     expiry = {"TTL": "1m", "Status": "passing", "DeregisterCriticalServiceAfter": "1m"}
@@ -152,11 +164,12 @@ def _registration(view: ClusterView, node: Node) -> Iterator[Finding]:
         api.text(view, node, path, action=action, method="PUT", body=service, token=token)
         for _ in attempts(DNS_TIMEOUT, 0.1):
             domain, action = f"{name}.service.consul", "resolve the name of a new service"
-            if node.address in view.probe(node, "consul_addresses", domain, action=action):
+            if node.address in view.call(node, probe.consul_addresses, domain, action=action):
                 return
             if view.given_up.is_set():
                 break
     finally:
         api.request(view, node, f"/v1/agent/service/deregister/{name}", method="PUT", token=token)
-    hint = f"{_HINT}, or read `journalctl -u consul` on the node"
-    yield Finding(node.name, "registers services that Consul's DNS does not find", hint=hint)
+    hint = "run `provision bootstrap consul`, or read `journalctl -u consul` on the node"
+    problem = "registers services that Consul's DNS does not find"
+    yield Finding(node.name, problem, hint=hint, repair=BOOTSTRAP_CONSUL)

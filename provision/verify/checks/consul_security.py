@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from provision.access import repairs
+from provision.access.repairs import BOOTSTRAP_CONSUL
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent import probe
 from provision.machines.driver import CONSUL_PORT
 from provision.verify.checks import consul_api as api
 from provision.verify.checks.base import Check, check
@@ -16,13 +18,17 @@ RPC_PORT = 8300
 _RENEW = repairs.provision("consul rotate certs", to="renew Consul's certificates")
 
 
-@check("consul.plain_rpc", "servers refuse connections from other agents without TLS")
+@check(
+    "consul.plain_rpc",
+    "servers refuse connections from other agents without TLS",
+    repair=BOOTSTRAP_CONSUL,
+)
 def plain_rpc(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
         action = f"connect to Consul's port {RPC_PORT}"
-        if view.probe(node, "answers_plain_rpc", node.address, RPC_PORT, action=action):
+        if view.call(node, probe.answers_plain_rpc, node.address, RPC_PORT, action=action):
             problem = f"accepts connections without TLS on Consul's port {RPC_PORT}"
-            yield Finding(node.name, problem, hint=_ENABLE_TLS_HINT)
+            yield Finding(node.name, problem)
 
     yield from view.for_each(view.servers, check)
 
@@ -31,6 +37,7 @@ def plain_rpc(view: ClusterView) -> Iterator[Finding]:
     "consul.https",
     "servers answer HTTPS only to clients with a certificate, and their own certificate is "
     f"valid for {WARN_DAYS} more days",
+    repair=BOOTSTRAP_CONSUL,
 )
 def https(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
@@ -38,10 +45,10 @@ def https(view: ClusterView) -> Iterator[Finding]:
         days = port.get("days")
         if port.get("open"):
             problem = f"accepts clients without a certificate on Consul's port {CONSUL_PORT}"
-            yield Finding(node.name, problem, hint=_ENABLE_TLS_HINT)
+            yield Finding(node.name, problem)
         elif days is None:
             problem = f"does not serve Consul's API over HTTPS on port {CONSUL_PORT}"
-            yield Finding(node.name, problem, str(port.get("error", "")), _ENABLE_TLS_HINT)
+            yield Finding(node.name, problem, str(port.get("error", "")))
         if days is not None and days < WARN_DAYS:
             problem = f"has a Consul certificate that {expiry(days)}"
             yield Finding(node.name, problem, repair=_RENEW, is_final=True)
@@ -49,11 +56,15 @@ def https(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.servers, check)
 
 
-@check("consul.authority", f"Consul's certificate authority is valid for {WARN_DAYS} more days")
+@check(
+    "consul.authority",
+    f"Consul's certificate authority is valid for {WARN_DAYS} more days",
+    repair=BOOTSTRAP_CONSUL,
+)
 def authority(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
-        days, _ = view.probe(
-            node, "validity", "/etc/consul.d/tls/ca.pem", action="read Consul's CA"
+        days, _ = view.call(
+            node, probe.validity, "/etc/consul.d/tls/ca.pem", action="read Consul's CA"
         )
         if days < WARN_DAYS:
             rotate = repairs.provision("consul rotate certs --authority", to="replace Consul's CA")
@@ -65,10 +76,11 @@ def authority(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.servers if view.consul else (), check)
 
 
-_ENABLE_TLS_HINT = "run `provision bootstrap consul` to turn on TLS"
-
-
-@check("consul.acl", "clients without a token can neither read nor write a key, on any node")
+@check(
+    "consul.acl",
+    "clients without a token can neither read nor write a key, on any node",
+    repair=BOOTSTRAP_CONSUL,
+)
 def acl(view: ClusterView) -> Iterator[Finding]:
     def check(node: Node) -> Iterator[Finding]:
         for verb, method in (("read", "GET"), ("write", "PUT")):
@@ -79,12 +91,16 @@ def acl(view: ClusterView) -> Iterator[Finding]:
                 raise NoAnswer.for_action("ask Consul", node, reason, unreachable=unreachable)
             if response.status != 403:
                 problem = f"lets everyone {verb} Consul's keys without a token"
-                yield Finding(node.name, problem, hint="run `provision bootstrap consul`")
+                yield Finding(node.name, problem)
 
     yield from view.for_each(view.nodes, check)
 
 
-@check("consul.tokens", "every agent has its own token, which allows it to register its node")
+@check(
+    "consul.tokens",
+    "every agent has its own token, which allows it to register its node",
+    repair=BOOTSTRAP_CONSUL,
+)
 def tokens(view: ClusterView) -> Iterator[Finding]:
     """Check the agents' own tokens. An agent without a token cannot register its node's addresses.
 
@@ -105,7 +121,7 @@ def tokens(view: ClusterView) -> Iterator[Finding]:
         )
         if not all(result.get("Allow") for result in results or [{}]):
             problem = "has a Consul agent token that cannot register the node"
-            yield Finding(node.name, problem, hint="run `provision bootstrap consul`")
+            yield Finding(node.name, problem)
 
     yield from view.for_each(view.nodes, check)
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from provision import grouping
 from provision.access.ports import Port
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent.firewalls import find as find_firewalls
 from provision.verify.checks.paths import ESP, Link, Measurement
 
 MAX_LINES = 6
@@ -112,8 +113,8 @@ def fixes(view: ClusterView, measurement: Measurement) -> list[Fix]:
 
     def look(node: Node) -> Iterator[Finding]:
         interface = measurement.interfaces.get(node.name, ("", 0))[0]
-        arguments = [interface, sorted({port.number for port in ports}), addresses]
-        rows = view.probe(node, "network", "firewalls", arguments, action="read its firewall")
+        arguments = interface, sorted({port.number for port in ports}), addresses
+        rows = view.call(node, find_firewalls, *arguments, action="read its firewall")
         with suppress(TypeError, KeyError, IndexError):
             firewalls[node.name] = tuple(tuple(row) for row in rows if _is_valid(row))
         return iter(())

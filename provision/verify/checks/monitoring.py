@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.repairs import by_hand
 from provision.access.view import ClusterView, Finding, HttpRequest, Node
 from provision.verify.checks.base import Check, check
 from provision.waiting import attempts
@@ -16,6 +17,7 @@ PORT = 9090
 JOBS = ("node", "docker", "consul")
 """The sources of metrics on each node."""
 
+_READ_LOGS = by_hand("read `journalctl -u 'prometheus*' -u metrics-gate` on the node")
 _ALERTS = {"node": "NodeLost", "docker": "DockerDown", "consul": "ConsulDown"}
 
 
@@ -99,7 +101,11 @@ def alerts(view: ClusterView, prometheus: Node) -> list[Alert]:
 def targets(prometheus: Node) -> Check:
     """Return the check that Prometheus gets metrics of every node."""
 
-    @check("monitoring.targets", "Prometheus gets metrics of every node, its Engine and its Consul")
+    @check(
+        "monitoring.targets",
+        "Prometheus gets metrics of every node, its Engine and its Consul",
+        repair=_READ_LOGS,
+    )
     def metrics(view: ClusterView) -> Iterator[Finding]:
         missing = "it is missing in Consul's catalog" if view.has_consul else "it is not a target"
         # An alert outlasts its cause until Prometheus evaluates the rules again.

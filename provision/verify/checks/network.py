@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from provision.access.repairs import READ_LOGS, by_hand
 from provision.access.swarm import answering_manager
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer
 from provision.agent.docker.stack_specs import STACK_LABEL
@@ -32,7 +33,11 @@ _IPV6_MIN_MTU = 1280
 Network = Mapping[str, Any]
 
 
-@check("machine.ports", "the nodes reach each other on every TCP and UDP port that they need")
+@check(
+    "machine.ports",
+    "the nodes reach each other on every TCP and UDP port that they need",
+    repair=READ_LOGS,
+)
 def ports(view: ClusterView) -> Iterator[Finding]:
     required = [port for port in ports_in_use(view) if port.is_required]
     with suppress(NoAnswer):  # The swarm's checks report that.
@@ -51,7 +56,8 @@ def find_blocked(view: ClusterView) -> list[Finding]:
 def blocked(view: ClusterView, measurement: Measurement) -> list[Finding]:
     """Return the blocked ports of a measurement, followed by the fixes."""
     fixes = firewall_advice.fixes(view, measurement)
-    return [*firewall_advice.blocked_ports(measurement), *(fix.finding() for fix in fixes)]
+    findings = [*firewall_advice.blocked_ports(measurement), *(fix.finding() for fix in fixes)]
+    return [finding.with_remedy(by_hand("allow this traffic")) for finding in findings]
 
 
 def other_sources(measurement: Measurement) -> list[Finding]:
@@ -72,7 +78,11 @@ def other_sources(measurement: Measurement) -> list[Finding]:
     return findings
 
 
-@check("swarm.mtu", "the largest packets of every overlay network get through between the nodes")
+@check(
+    "swarm.mtu",
+    "the largest packets of every overlay network get through between the nodes",
+    repair=READ_LOGS,
+)
 def mtu(view: ClusterView) -> Iterator[Finding]:
     """Check for lost packets. Those that arrive in fragments only cost some speed."""
     networks = overlay_networks(view)

@@ -7,15 +7,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from provision.access import repairs
+from provision.access import repairs, snapshot
 from provision.access.swarm import answering_manager, swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent import health
 from provision.agent.engine_api import segment
 from provision.verify.checks.base import Check, check
-from provision.verify.checks.programs import ask
 
 
-@check("swarm.gossip", "every node's network agent runs, and knows the other nodes")
+class CutOff(Finding):
+    """A node's network agent has failed, which a restart of its Docker repairs."""
+
+
+@check(
+    "swarm.gossip",
+    "every node's network agent runs, and knows the other nodes",
+    repair=repairs.READ_LOGS,
+)
 def gossip(view: ClusterView) -> Iterator[Finding]:
     """Count the peers of the ingress network, which every node joins. The fewest come first."""
     networks = view.engine(answering_manager(view), "list the swarm's networks").get("/networks")
@@ -27,7 +35,7 @@ def gossip(view: ClusterView) -> Iterator[Finding]:
             try:
                 row = view.engine(node, "list its peers").get(f"/networks/{segment(str(ingress))}")
             except NoAnswer as error:
-                if "status 404" not in error.finding.reason:
+                if error.status != 404:
                     raise
                 row = {}
             peers[node] = len({peer["IP"] for peer in row.get("Peers") or ()})
@@ -37,9 +45,13 @@ def gossip(view: ClusterView) -> Iterator[Finding]:
     running = sum(map(bool, peers.values()))
     for node in sorted(peers, key=lambda node: (peers[node], node.swarm == "manager", node.name)):
         if 2 * peers[node] <= running:
-            failure = "" if peers[node] else ask(view, node, "network_agent_error")
+            failure = (
+                ""
+                if peers[node]
+                else view.call(node, health.network_agent_error, action="read its log")
+            )
             reason = failure or f"its network agent knows {peers[node]} of {len(peers)} nodes"
-            yield Finding(
+            yield CutOff(
                 node.name,
                 "is cut off from the overlay networks",
                 reason,
@@ -48,10 +60,14 @@ def gossip(view: ClusterView) -> Iterator[Finding]:
             )
 
 
-@check("swarm.interfaces", "no node has a stale VXLAN interface, which would block its network")
+@check(
+    "swarm.interfaces",
+    "no node has a stale VXLAN interface, which would block its network",
+    repair=repairs.READ_LOGS,
+)
 def interfaces(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
-        if names := ask(view, node, "stale_interfaces"):
+        if names := snapshot.of(view, node, "interfaces").stale_interfaces:
             yield Finding(
                 node.name,
                 "has stale VXLAN interfaces",

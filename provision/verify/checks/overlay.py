@@ -11,13 +11,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from provision.access.ports import SWARM
-from provision.access.swarm import answering_manager
+from provision.access.repairs import READ_LOGS
+from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import network
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.paths import ESP, measure, ports_in_use
-from provision.verify.checks.swarm import SERVICES, ready_nodes
-from provision.verify.checks.workload import IMAGE, NO_TASK, TRUNCATED, Task, Workload
+from provision.verify.checks.swarm import SERVICES, node_rows, ready_nodes
+from provision.verify.checks.workload import IMAGE, NO_TASK, NoTask, Task, Truncated, Workload
 
 START_TIMEOUT = 180.0
 """Seconds to wait for the tasks to run on every node and to find each other."""
@@ -36,9 +37,11 @@ _ATTEMPTS = 60
     "swarm.overlay",
     "containers on different nodes find each other by name, and exchange large answers",
     slow=True,
+    repair=READ_LOGS,
 )
 def overlay(view: ClusterView) -> Iterator[Finding]:
     manager = answering_manager(view)
+    view = _without_idle(view, manager)
     workload = Workload.named("probe")
     try:
         workload.create(view, manager)
@@ -48,6 +51,17 @@ def overlay(view: ClusterView) -> Iterator[Finding]:
             yield _with_task_error(finding, errors)
     finally:
         workload.remove(view, manager)
+
+
+def _without_idle(view: ClusterView, manager: Node) -> ClusterView:
+    """Return a view that expects no task on nodes that somebody has drained or paused by hand."""
+    try:
+        specs = {node_name(view.nodes, r): r.get("Spec", {}) for r in node_rows(view, manager)}
+    except NoAnswer:  # The managers may be electing a leader.
+        return view
+    idle = {name for name, spec in specs.items() if spec.get("Availability") in ("drain", "pause")}
+    nodes = [replace(n, availability="pause") if n.name in idle else n for n in view.nodes]
+    return replace(view, nodes=nodes)
 
 
 def without_image(view: ClusterView) -> list[Finding]:
@@ -81,7 +95,7 @@ def _wait_until_connected(view: ClusterView, manager: Node, workload: Workload) 
             tasks, findings = None, [error.finding]
         else:
             tasks = listed
-            findings = [Finding(n.name, NO_TASK) for n in view.working if n.name not in listed]
+            findings = [NoTask(n.name, NO_TASK) for n in view.working if n.name not in listed]
         duration = time.monotonic() - attempt_began
         slowest = max(slowest, duration)
         if tasks is not None and (is_last or not findings):
@@ -120,7 +134,7 @@ def _network_faults(view: ClusterView, findings: Sequence[Finding]) -> list[Find
     own = [row for row in networks if row["Name"] == SERVICES]
     ports = [port for port in ports_in_use(view) if port.part == "swarm" and port.number != SWARM]
     ports += [ESP] * any(map(network.is_encrypted, own))
-    is_truncated = any(finding.problem.startswith(TRUNCATED) for finding in findings)
+    is_truncated = any(isinstance(finding, Truncated) for finding in findings)
     mtu = max(map(network.mtu_of, networks), default=0) if is_truncated else 0
     measurement = measure(view, ports, mtu=mtu)
     if measurement.is_broken:
@@ -139,7 +153,7 @@ def _all_ready(view: ClusterView, manager: Node) -> bool:
 
 
 def _with_task_error(finding: Finding, errors: dict[str, str]) -> Finding:
-    if finding.problem != NO_TASK:
+    if not isinstance(finding, NoTask):
         return finding
     error = errors.get(finding.node) or errors.get("")  # the latter if no node was suitable
     hint = "read `journalctl -u docker` on the node" if finding.node in errors else ""

@@ -16,10 +16,13 @@ from typing import Any
 
 from provision.access.ports import SWARM, SWARM_GOSSIP, Port, cluster_ports
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent import network_probe
 from provision.verify.checks.peers import peers
 
 ESP = Port(0, "esp", "encrypted overlay networks", "swarm")
 """IP protocol 50, which has no ports."""
+
+_ACTION = "test the network"
 
 DEFAULT_MTU = 1500
 """The path MTU that Docker assumes. It subtracts 50 bytes for VXLAN over IPv4 by itself."""
@@ -171,7 +174,7 @@ class _Test:
     rounds: int = 0
     error: str = ""
     source: str = ""
-    source_ports: set[int] = field(default_factory=set)
+    source_ports: set[int | None] = field(default_factory=set)
 
     def request(self) -> dict[str, Any]:
         sizes = [self.goal]
@@ -210,7 +213,11 @@ class _Run:
                 "swarm": str(own.get("swarm_advertise_address") or ""),
                 "data_path": str(own.get("swarm_data_path_address") or ""),
             }
-            answer = dict(self._call(node, "watch", numbers, declared))
+            answer = dict(
+                self._view.call(
+                    node, network_probe.watch, self._token, numbers, declared, action=_ACTION
+                )
+            )
             self._watching[node.name] = answer
             self._note_address(node, node.address)
             if not answer["is_member"]:
@@ -249,7 +256,14 @@ class _Run:
 
         def send_from(node: Node) -> None:
             own = by_sender[node]
-            answers = self._call(node, "send", [test.request() for test in own], wait)
+            answers = self._view.call(
+                node,
+                network_probe.send,
+                self._token,
+                [test.request() for test in own],
+                wait,
+                action=_ACTION,
+            )
             for test, answer in zip(own, answers, strict=True):
                 test.rounds += 1
                 test.error, test.source = str(answer.get("error", "")), answer.get("source", "")
@@ -269,7 +283,9 @@ class _Run:
                 by_receiver.setdefault(test.link.receiver, []).append(test)
 
         def read(node: Node) -> None:
-            answer = self._call(node, "arrivals", False)
+            answer = self._view.call(
+                node, network_probe.arrivals, self._token, False, action=_ACTION
+            )
             sizes = dict(answer["datagrams"])
             for test in by_receiver[node]:
                 test.size = max(test.size, min(test.goal, sizes.get(test.number, -1)))
@@ -285,7 +301,7 @@ class _Run:
 
     def stop(self) -> None:
         def stop_on(node: Node) -> Iterator[Finding]:
-            self._call(node, "arrivals", True)
+            self._view.call(node, network_probe.arrivals, self._token, True, action=_ACTION)
             return iter(())
 
         self._view.for_each(self._nodes, stop_on)
@@ -352,10 +368,6 @@ class _Run:
             self._result.addresses.add(address)
             if interface := self._watching[node.name]["interfaces"].get(address):
                 self._result.interfaces[node.name] = (str(interface[0]), int(interface[1]))
-
-    def _call(self, node: Node, step: str, *arguments: Any) -> Any:
-        action = "test the network"
-        return self._view.probe(node, "network", step, [self._token, *arguments], action=action)
 
     def _on_each(self, nodes: Sequence[Node], action: Callable[[Node], None]) -> None:
         def run_on(node: Node) -> Iterator[Finding]:

@@ -15,7 +15,7 @@ from provision.access.snapshot import NodeState
 from provision.access.swarm import members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.terminal import quantity
-from provision.verify.checks import consul_api
+from provision.verify.checks import consul_api, deliberate
 from provision.verify.checks.base import Check, check
 
 MIN_FREE_MIB = snapshot.MIN_FREE_MIB
@@ -174,18 +174,25 @@ def diagnose(node: Node, program: str, state: NodeState) -> Trouble | None:
     )
 
 
-@check("machine.programs", "Docker and Consul have not failed to start")
+@check("machine.programs", "Docker and Consul have not failed to start", repair=repairs.READ_LOGS)
 def started(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
         state = snapshot.of(view, node, *PARTS.values())
         for program in PARTS:
-            if (fault := diagnose(node, program, state)) and (fault.reason or fault.files):
+            fault = diagnose(node, program, state)
+            if fault and (obstacles := deliberate.obstacles(view, node, program)):
+                yield from obstacles
+            elif fault and (fault.reason or fault.files):
                 yield fault.finding(view)
 
     yield from view.for_each(view.nodes, check_node)
 
 
-@check("machine.disk", f"the disks of the system, Docker and Consul have {MIN_FREE_MIB} MiB free")
+@check(
+    "machine.disk",
+    f"the disks of the system, Docker and Consul have {MIN_FREE_MIB} MiB free",
+    repair=repairs.READ_LOGS,
+)
 def disk(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.nodes, lambda node: full_disks(view, node))
 

@@ -11,7 +11,9 @@ from typing import Any
 
 from provision import grouping
 from provision.access import swarm
+from provision.access.repairs import READ_LOGS
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent import probe
 from provision.agent.docker.service_state import Health, assess, is_job
 from provision.verify.checks.base import check
 from provision.verify.checks.swarm import LABEL
@@ -20,19 +22,6 @@ _INGRESS_HINT = (
     "if it listens on that port, publish the port with `mode: host`, because the kernel of the "
     "nodes may lack IPVS (see `provision doctor`)"
 )
-
-# Prints the ports that accept connections. It tries many at once, so a range takes one timeout.
-_CONNECT_SCRIPT = """
-import socket, sys
-from concurrent.futures import ThreadPoolExecutor
-def connect(port):
-    try:
-        socket.create_connection((sys.argv[1], int(port)), 2).close()
-    except OSError:
-        return ""
-    return port
-print(*ThreadPoolExecutor(200).map(connect, sys.argv[2:]))
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,10 +111,10 @@ def dead_ports(services: Sequence[Service]) -> Iterator[Finding]:
                 f"does not accept connections on port {', '.join(closed)} of "
                 f"{grouping.names(nodes)}",
                 hint=closed_port_hint(service.name, mode),
-            )
+            ).with_remedy(READ_LOGS)
 
 
-@check("swarm.published", "the services' published TCP ports accept connections")
+@check("swarm.published", "the services' published TCP ports accept connections", repair=READ_LOGS)
 def ports(view: ClusterView) -> Iterator[Finding]:
     return dead_ports(list_services(view))
 
@@ -147,20 +136,13 @@ def accepting_ports(
     view: ClusterView, wanted: Mapping[str, Collection[int]]
 ) -> dict[str, set[int]]:
     """Try TCP ports per node, and return those that accept connections per node that answers."""
-    accepting: dict[str, set[int]] = {}
 
-    def connect(node: Node) -> Iterator[Finding]:
-        numbers = map(str, sorted(wanted[node.name]))
-        result = view.run(
-            node, "python3", "-I", "-S", "-c", _CONNECT_SCRIPT, node.address, *numbers
-        )
-        if result.rc == 0:
-            answers = result.stdout.split()
-            accepting[node.name] = {port for port in wanted[node.name] if str(port) in answers}
-        return iter(())
+    def connect(node: Node) -> list[int]:
+        numbers = sorted(wanted[node.name])
+        return view.call(node, probe.accepting_ports, node.address, numbers, action="try its ports")
 
-    view.for_each([node for node in view.nodes if node.name in wanted], connect)
-    return accepting
+    answers, _ = view.ask_each([node for node in view.nodes if node.name in wanted], connect)
+    return {node.name: set(numbers) for node, numbers in answers.items()}
 
 
 def _declared_ports(service: Mapping[str, Any]) -> list[dict[str, Any]]:

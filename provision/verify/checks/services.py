@@ -24,15 +24,15 @@ from provision.agent.docker.service_state import (
 )
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.engine_api import Engine
+from provision.agent.health import engine_start
 from provision.verify.checks.base import Check, check
-from provision.verify.checks.programs import ask
 from provision.verify.checks.swarm import LABEL
 
 _REPORT_SECONDS = 120.0
 """How long after its start an Engine may report the tasks that ended with it."""
 
 
-@check("swarm.services", "every service runs all its replicas")
+@check("swarm.services", "every service runs all its replicas", repair=repairs.READ_LOGS)
 def replicas(view: ClusterView) -> Iterator[Finding]:
     engine = view.engine(answering_manager(view), "list the swarm's services")
     services = [
@@ -78,6 +78,12 @@ def replicas(view: ClusterView) -> Iterator[Finding]:
             yield replace(finding, hint=f"run `{listing.line}`", choices=(listing,))
 
 
+def stopped_services(view: ClusterView) -> list[str]:
+    """Return the services that stopped with their node, and can start again without a decision."""
+    remedies = [finding.repair for finding in replicas.findings(view) if finding.repair]
+    return [name for repair in remedies if repair == start_again(name := repair.command[-1])]
+
+
 def _lacks_data(view: ClusterView, spec: homes.Spec) -> bool:
     ties = set(filter(homes.is_constraint, homes.constraints(spec)))
     return bool(ties and ties & set(map(homes.constraint, homes.Homes.read(view).waiting(view))))
@@ -99,7 +105,7 @@ def _ended_with_node(view: ClusterView, task: Row) -> bool:
     with suppress(NoAnswer):
         if node := task_history.node_of(view, task):
             created, ended = map(task_history.seconds, (task["CreatedAt"], status["Timestamp"]))
-            started = ask(view, node, "engine_start")
+            started = view.call(node, engine_start, action="examine itself")
             return bool(created < started <= ended < started + _REPORT_SECONDS)
     return False
 
@@ -146,7 +152,7 @@ def _logs(service: str) -> repairs.Repair:
     return repairs.provision("docker service logs --tail 50", service, to="read its output")
 
 
-@check("swarm.restarts", "no service keeps crashing")
+@check("swarm.restarts", "no service keeps crashing", repair=repairs.READ_LOGS)
 def restarts(view: ClusterView) -> Iterator[Finding]:
     engine = view.engine(answering_manager(view), "list the swarm's tasks")
     tasks = defaultdict(list)
@@ -162,9 +168,9 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
             if not (failed := task_history.crashes(history, now)):
                 continue
             node = task_history.node_of(view, failed[0])
-            if node and ask(view, node, "engine_start") > task_history.seconds(
-                failed[0]["CreatedAt"]
-            ):
+            if node and view.call(
+                node, engine_start, action="examine itself"
+            ) > task_history.seconds(failed[0]["CreatedAt"]):
                 continue  # It ended with its node.
             period = now - task_history.seconds(failed[-1]["CreatedAt"])
             choices = _logs(name), repairs.by_hand("deploy a version that works")
@@ -182,7 +188,7 @@ def _reason(tasks: list[Row]) -> str:
     return "its containers exit with status 0" if "complete" in states else "".join(states[:1])
 
 
-@check("swarm.data", "every service is with its data")
+@check("swarm.data", "every service is with its data", repair=repairs.READ_LOGS)
 def data(view: ClusterView) -> Iterator[Finding]:
     swarm = homes.Homes.read(view)
     yield from swarm.waiting(view).values()

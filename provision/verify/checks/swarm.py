@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from provision.access import repairs
+from provision.access.repairs import BOOTSTRAP_SWARM, READ_LOGS, UNLOCK
 from provision.access.swarm import answering_manager, name_of_host, node_name, renamed, swarm_of
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
@@ -24,88 +25,93 @@ RESTART_LABEL = "provision.restart"
 HOLD_LABEL = "provision.paused-for"
 """Marks a node that is paused while another one restarts. The value is the other node's ID."""
 
+UPGRADE_LABEL = "provision.upgrade"
+"""Marks a node that is drained while its Engine is upgraded."""
+
 LEFTOVER_AGE = 300.0
 """Seconds after which such an object counts as a leftover of an interrupted check."""
 
 
-@check("swarm.active", "every node is active in the swarm, in the role the inventory gives it")
+@check(
+    "swarm.active",
+    "every node is active in the swarm, in the role the inventory gives it",
+    repair=BOOTSTRAP_SWARM,
+)
 def active(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
         swarm = swarm_of(view, node)
         state = swarm.get("LocalNodeState")
         if state != "active":
-            problem, hint = _STATES.get(
-                state, (f"is in the swarm state '{state}'", _BOOTSTRAP_HINT)
-            )
-            reason = "" if state == "locked" else str(swarm.get("Error") or "")
-            yield Finding(node.name, problem, reason, hint)
+            yield _outside(node, swarm, f"is in the swarm state '{state}'")
         elif bool(swarm.get("ControlAvailable")) != (node.swarm == "manager"):
             actual_role = "worker" if node.swarm == "manager" else "manager"
-            yield Finding(
-                node.name, f"is a {actual_role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT
-            )
+            yield Finding(node.name, f"is a {actual_role} instead of a {node.swarm}")
         elif swarm.get("Error"):
             raise NoAnswer.for_action("use the swarm", node, str(swarm["Error"]))
 
     yield from view.for_each(view.nodes, check_node)
 
 
-_BOOTSTRAP_HINT = "run `provision bootstrap swarm`"
 _SEPARATE = repairs.by_hand(
     "choose the swarm to keep, save what runs in the others, and let their nodes leave them"
 )
-_STATES: dict[str | None, tuple[str, str]] = {
-    "inactive": ("is not in the swarm", _BOOTSTRAP_HINT),
-    "pending": ("is still joining the swarm", "check whether it reaches port 2377 of the managers"),
-    "locked": ("is locked and cannot join the swarm", "run `provision swarm unlock`"),
-}
-"""Maps the state of a node that is not active to a problem and its hint."""
 
 
-@check("swarm.identity", "all nodes belong to the same swarm, which has no other nodes")
+def _outside(node: Node, swarm: dict[str, Any], otherwise: str) -> Finding:
+    """Return why a node is no member. ``otherwise`` is the problem if its state does not tell."""
+    state, reason = swarm.get("LocalNodeState"), str(swarm.get("Error") or "")
+    if state == "locked":
+        return Finding(node.name, "is locked and cannot join the swarm", repair=UNLOCK)
+    if state == "pending":
+        hint = "check whether it reaches port 2377 of the managers"
+        return Finding(
+            node.name, "is still joining the swarm", reason, hint, repair=BOOTSTRAP_SWARM
+        )
+    return Finding(node.name, "is not in the swarm" if state == "inactive" else otherwise, reason)
+
+
+@check(
+    "swarm.identity",
+    "all nodes belong to the same swarm, which has no other nodes",
+    repair=BOOTSTRAP_SWARM,
+)
 def identity(view: ClusterView) -> Iterator[Finding]:
-    clusters: dict[str, str] = {}
-    node_ids: dict[str, str] = {}
-    host_names: dict[str, str] = {}
-    states: dict[str, str] = {}
-
-    def check_node(node: Node) -> Iterator[Finding]:
-        info = view.engine(node, "ask its Docker Engine").get("/info")
-        host_names[node.name] = info["Name"]
-        swarm = info.get("Swarm") or {}
-        node_ids[node.name] = swarm.get("NodeID") or ""
-        states[node.name] = str(swarm.get("LocalNodeState"))
-        if swarm.get("ControlAvailable"):
-            clusters[node.name] = (swarm.get("Cluster") or {}).get("ID") or ""
-        return iter(())
-
-    yield from view.for_each(view.nodes, check_node)
+    infos, failures = view.ask_each(
+        view.nodes, lambda node: view.engine(node, "ask its Docker Engine").get("/info")
+    )
+    yield from failures
+    swarms = {node: info.get("Swarm") or {} for node, info in infos.items()}
+    node_ids = {node.name: swarm.get("NodeID") or "" for node, swarm in swarms.items()}
+    clusters = {
+        node.name: (swarm.get("Cluster") or {}).get("ID") or ""
+        for node, swarm in swarms.items()
+        if swarm.get("ControlAvailable")
+    }
     if len(set(clusters.values())) > 1:
         reason = ", ".join(f"{name} is in {swarm}" for name, swarm in sorted(clusters.items()))
         yield Finding(
             CLUSTER, "consists of several swarms", reason, choices=(_SEPARATE,), is_cause=True
         )
-    rows_by_id = {row["ID"]: row for row in _nodes(view, answering_manager(view))}
-    for name, node_id in node_ids.items():
-        if node_id not in rows_by_id:
-            unknown = "is unknown to the swarm's managers", _BOOTSTRAP_HINT
-            problem, hint = _STATES.get(states[name], unknown)
-            yield Finding(name, problem, hint=hint)
+    rows_by_id = {row["ID"]: row for row in node_rows(view, answering_manager(view))}
     misnamed = set()
-    for node in view.nodes:
-        if node.name in host_names and (finding := renamed(node, host_names[node.name])):
-            misnamed.add(name_of_host(view.nodes, host_names[node.name]))
+    for node, info in infos.items():
+        if node_ids[node.name] not in rows_by_id:
+            yield _outside(node, swarms[node], "is unknown to the swarm's managers")
+        if finding := renamed(node, info["Name"]):
+            misnamed.add(name_of_host(view.nodes, info["Name"]))
             yield finding
     entries = Counter(node_name(view.nodes, row) for row in rows_by_id.values())
     for name, count in entries.items():
         if count > 1 and name and name not in misnamed:
-            hint = f"{_BOOTSTRAP_HINT} to remove entries of lost nodes"
-            yield Finding(name, f"has {count} entries in the swarm", hint=hint)
+            hint = "run `provision bootstrap swarm` to remove entries of lost nodes"
+            yield Finding(
+                name, f"has {count} entries in the swarm", hint=hint, repair=BOOTSTRAP_SWARM
+            )
     # Nodes that are unreachable, locked or not in the swarm have no ID, and already have findings.
     unidentified = {node.name for node in view.nodes if not node_ids.get(node.name)}
     for node_id in sorted(rows_by_id.keys() - set(node_ids.values())):
         if not (name := node_name(view.nodes, rows_by_id[node_id])):
-            yield Finding(f"member {node_id}", "has never finished its join", hint=_BOOTSTRAP_HINT)
+            yield Finding(f"member {node_id}", "has never finished its join")
         elif name not in unidentified and name not in node_ids:
             choices = (
                 repairs.by_hand("add it to the cluster with `provision up USER@HOST`"),
@@ -114,17 +120,21 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             yield Finding(name, "is in the swarm, but not in the inventory", choices=choices)
 
 
-@check("swarm.nodes", "every manager sees all nodes ready, all managers reachable, and one leader")
+@check(
+    "swarm.nodes",
+    "every manager sees all nodes ready, all managers reachable, and one leader",
+    repair=BOOTSTRAP_SWARM,
+)
 def nodes(view: ClusterView) -> Iterator[Finding]:
     leader_by_manager: dict[str, str] = {}
 
     def check_node(manager: Node) -> Iterator[Finding]:
-        rows = {node_name(view.nodes, row): row for row in _nodes(view, manager)}
+        rows = {node_name(view.nodes, row): row for row in node_rows(view, manager)}
         for node in view.nodes:
             if node.name in rows:
                 yield from _node_findings(node, rows[node.name])
             else:
-                yield Finding(node.name, "is not in the swarm", hint=_BOOTSTRAP_HINT)
+                yield Finding(node.name, "is not in the swarm")
         leaders = [name for name, row in rows.items() if _manager_status(row).get("Leader")]
         if len(leaders) != 1:
             number = "several swarm leaders" if leaders else "no swarm leader"
@@ -148,19 +158,29 @@ def _node_findings(node: Node, row: dict[str, Any]) -> Iterator[Finding]:
     availability = row["Spec"].get("Availability")
     if availability != node.availability:
         problem = f"has the availability '{availability}' instead of '{node.availability}'"
-        if {RESTART_LABEL, HOLD_LABEL} & set(row["Spec"].get("Labels") or ()):
-            yield Finding(node.name, problem, "a restart of Docker is unfinished", _RESTART_HINT)
-        else:
-            choices = tuple(
-                repairs.provision("node", verb, node.name, to="declare that")
-                for verb in ("activate", "pause", "drain")
+        labels = row["Spec"].get("Labels") or {}
+        if RESTART_LABEL in labels or HOLD_LABEL in labels:
+            reason = "a restart of Docker is unfinished"
+            yield Finding(node.name, problem, reason, _RESTART_HINT, repair=BOOTSTRAP_SWARM)
+        elif UPGRADE_LABEL in labels:
+            choices = (
+                repairs.provision("swarm upgrade", to="finish it"),
+                _set(node, node.availability, "end that"),
             )
-            yield Finding(node.name, problem, hint=_AVAILABILITY_HINT, choices=choices)
+            yield Finding(node.name, problem, "an upgrade of Docker is unfinished", choices=choices)
+        else:
+            choices = _set(node, node.availability, "end that"), _set(node, availability, "keep it")
+            yield Finding(node.name, problem, choices=choices, is_final=True, is_deliberate=True)
     role = row["Spec"]["Role"]
     if role != node.swarm:
-        yield Finding(node.name, f"is a {role} instead of a {node.swarm}", hint=_BOOTSTRAP_HINT)
+        yield Finding(node.name, f"is a {role} instead of a {node.swarm}")
     elif node.swarm == "manager" and _manager_status(row).get("Reachability") != "reachable":
         yield Finding(node.name, "is not reachable as a manager")
+
+
+def _set(node: Node, availability: str, purpose: str) -> repairs.Repair:
+    verb = availability if availability in ("pause", "drain") else "activate"
+    return repairs.provision("node", verb, node.name, to=purpose)
 
 
 _TWO_SWARMS_HINT = (
@@ -168,10 +188,11 @@ _TWO_SWARMS_HINT = (
     "if this persists, because there are two swarms with the same ID"
 )
 _RESTART_HINT = "run the interrupted command again, or `provision bootstrap swarm`"
-_AVAILABILITY_HINT = "run `provision node drain`, `pause` or `activate` to declare its availability"
 
 
-@check("swarm.write", "the managers have quorum: a config can be created and removed")
+@check(
+    "swarm.write", "the managers have quorum: a config can be created and removed", repair=READ_LOGS
+)
 def write(view: ClusterView) -> Iterator[Finding]:
     manager = answering_manager(view)
     for kind in ("configs", "services"):
@@ -214,6 +235,7 @@ def _seconds(text: str) -> float:
 @check(
     "swarm.network",
     "the attachable overlay network 'services' exists, and no overlay network has a node's address",
+    repair=READ_LOGS,
 )
 def network(view: ClusterView) -> Iterator[Finding]:
     """Check the overlay networks.
@@ -223,12 +245,14 @@ def network(view: ClusterView) -> Iterator[Finding]:
     another pool.
     """
     manager = answering_manager(view)
-    _nodes(view, manager)  # without a leader, a manager lists no networks of the swarm
+    node_rows(view, manager)  # without a leader, a manager lists no networks of the swarm
     networks = view.engine(manager, "list the swarm's networks").get("/networks")
     overlays = {row["Name"]: row for row in networks if row["Driver"] == "overlay"}
     if not overlays.get(SERVICES, {}).get("Attachable"):
         reason = "it is not attachable" if SERVICES in overlays else "it does not exist"
-        yield Finding(CLUSTER, f"cannot use the network '{SERVICES}'", reason, _BOOTSTRAP_HINT)
+        yield Finding(
+            CLUSTER, f"cannot use the network '{SERVICES}'", reason, repair=BOOTSTRAP_SWARM
+        )
     for name, row in overlays.items():
         for config in row["IPAM"]["Config"] or ():
             subnet = ipaddress.ip_network(config["Subnet"])
@@ -242,7 +266,6 @@ def network(view: ClusterView) -> Iterator[Finding]:
                     f"has a network '{name}' whose containers cannot reach {', '.join(names)}",
                     f"the addresses of these nodes are in its subnet {subnet}",
                     hint,
-                    choices=(repairs.by_hand(hint),),
                 )
 
 
@@ -262,11 +285,12 @@ SERVICES = "services"
 
 def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
     """Return the names of the nodes that a manager lists as ready. Raises NoAnswer."""
-    rows = _nodes(view, manager)
+    rows = node_rows(view, manager)
     return {node_name(view.nodes, row) for row in rows if row["Status"]["State"] == "ready"}
 
 
-def _nodes(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
+def node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
+    """Return the swarm's nodes as the Engine lists them. Raises NoAnswer."""
     return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
 
 

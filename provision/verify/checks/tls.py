@@ -8,14 +8,13 @@ from typing import Any
 
 from provision.access import repairs
 from provision.access.view import ClusterView, Finding, Node
+from provision.agent import probe
 from provision.resources import resource
 from provision.verify.checks.base import Check, check
 
 ENGINE_PORT = 2376
 
-_IS_CUT_SHORT = (
-    "f=/etc/systemd/system/docker.socket.d/tls.conf; [ ! -e $f ] || grep -q = $f || echo cut"
-)
+_PORT_SETTING = "/etc/systemd/system/docker.socket.d/tls.conf"
 
 WARN_DAYS = 14
 """Certificates that expire within this many days fail the check. `up` renews them earlier."""
@@ -25,6 +24,7 @@ WARN_DAYS = 14
     "docker.tls",
     "the Engine's network port requires a client certificate, and its own certificate is "
     f"valid for {WARN_DAYS} more days",
+    repair=repairs.READ_LOGS,
 )
 def tls(view: ClusterView) -> Iterator[Finding]:
     yield from view.for_each(view.nodes, lambda node: _findings(view, node))
@@ -45,7 +45,7 @@ def _findings(view: ClusterView, node: Node) -> Iterator[Finding]:
                 hint="run `provision up`, which restarts its Docker",
                 repair=repairs.UP,
             )
-        if "cut" in view.run(node, "sh", "-c", _IS_CUT_SHORT).stdout.split():
+        if view.run(node, "grep", "-qs", "=", _PORT_SETTING).rc == 1:  # 2: there is no such file
             yield Finding(node.name, "has lost the setting of Docker's port", repair=repairs.UP)
         return
     if error := port.get("error"):
@@ -91,13 +91,16 @@ def connect(view: ClusterView, node: Node, port: int, path: str) -> dict[str, An
     Raises:
         NoAnswer: the node cannot be reached.
     """
-    answer = view.probe(
-        node, "open_port", node.address, port, path, action=f"connect to port {port}"
+    return view.call(
+        node, probe.open_port, node.address, port, path, action=f"connect to port {port}"
     )
-    return dict(answer)
 
 
-@check("docker.renewal", "the swarm's certificate of each node is renewed in time")
+@check(
+    "docker.renewal",
+    "the swarm's certificate of each node is renewed in time",
+    repair=repairs.READ_LOGS,
+)
 def renewal(view: ClusterView) -> Iterator[Finding]:
     """Check that nodes renew their certificates. A node drops out when its certificate expires.
 
@@ -112,7 +115,7 @@ def _renewal(view: ClusterView, node: Node) -> Iterator[Finding]:
     if not (info.get("Swarm") or {}).get("NodeID"):
         return
     file = f"{info['DockerRootDir']}/swarm/certificates/swarm-node.crt"
-    days, validity = view.probe(node, "validity", file, action="read its swarm certificate")
+    days, validity = view.call(node, probe.validity, file, action="read its swarm certificate")
     if days < LATE_RENEWAL * validity:
         problem = f"has a swarm certificate that {expiry(days)} and was not renewed"
         hint = "read `journalctl -u docker` on the node, and check its clock and port 2377"

@@ -25,7 +25,7 @@ def consul_versions(view: ClusterView) -> dict[str, str]:
     return {name: str(info["Version"]) for name, info in agents.items() if "Version" in info}
 
 
-@check("consul.versions", "all nodes run the same version of Consul")
+@check("consul.versions", "all nodes run the same version of Consul", repair=repairs.READ_LOGS)
 def consul(view: ClusterView) -> Iterator[Finding]:
     versions = consul_versions(view)
     if len(set(versions.values())) > 1:
@@ -37,7 +37,11 @@ def consul(view: ClusterView) -> Iterator[Finding]:
         )
 
 
-@check("docker.versions", "nodes with the same system run the same major version of Docker")
+@check(
+    "docker.versions",
+    "nodes with the same system run the same major version of Docker",
+    repair=repairs.READ_LOGS,
+)
 def docker(view: ClusterView) -> Iterator[Finding]:
     """Compare only nodes with the same system, because each Debian release has its own Engine."""
     systems: dict[str, dict[str, str]] = defaultdict(dict)

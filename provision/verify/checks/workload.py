@@ -59,6 +59,14 @@ _FAILURES = {
 """The problem, reason and hint for each stage at which ``_PEER_SCRIPT`` can stop."""
 
 
+class NoTask(Finding):
+    """A node runs no task of the service."""
+
+
+class Truncated(Finding):
+    """Only the small answers of a node's task arrive."""
+
+
 class Task(NamedTuple):
     """A running task: its name in the network's DNS, and the ID of its container."""
 
@@ -177,7 +185,7 @@ class Workload:
         try:
             tasks = self.tasks(view, answering_manager(view)) if tasks is None else tasks
             if node.name not in tasks:
-                return [Finding(node.name, NO_TASK)]
+                return [NoTask(node.name, NO_TASK)]
             running = [other for other in view.working if other.name in tasks]
             # The only task of a cluster asks itself.
             others = peers(view, node, running) or [node]
@@ -191,7 +199,8 @@ class Workload:
             outcome = next((x.removeprefix(prefix) for x in lines if x.startswith(prefix)), "")
             stage, _, host_name = outcome.partition(" ")
             if stage != "reached":
-                findings.append(Finding(other.name, *_FAILURES.get(stage, _FAILURES["silent"])))
+                kind = Truncated if stage == "small" else Finding
+                findings.append(kind(other.name, *_FAILURES.get(stage, _FAILURES["silent"])))
             elif (actual := name_of_host(view.nodes, host_name)) != other.name:
                 reason = f"{actual} answers in its place"
                 findings.append(Finding(other.name, UNREACHED, reason, _UNREACHED_HINT))

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from provision.access import repairs
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, Finding, Node
 from provision.verify.checks.base import Check
+from provision.verify.checks.deliberate import obstacles
 from provision.verify.parallel import ParallelChecks
 
 
@@ -46,13 +47,17 @@ def node_of(host: Any, cluster: ClusterView) -> Node:
     return next(node for node in cluster.nodes if node.name == name)
 
 
-def expect_service(host: Any, name: str) -> None:
+def expect_service(host: Any, cluster: ClusterView, name: str) -> None:
     """Fail unless a systemd service runs and starts at boot."""
     service = host.service(name)
+    state = service.systemd_properties.get("UnitFileState", "")
+    if state.startswith("masked"):
+        fail_with(obstacles(cluster, node_of(host, cluster), name))
     hint = f"run `provision bootstrap`, or read `journalctl -u {name}` on the node"
-    fail_if(not service.is_running, host, f"does not run the service {name}", hint=hint)
+    problem = f"does not run the service {name}"
+    fail_if(not service.is_running, host, problem, hint=hint, repair=repairs.BOOTSTRAP)
     # is_enabled is also true for a unit that is enabled only until the next boot.
-    disabled = service.systemd_properties.get("UnitFileState") != "enabled"
+    disabled = state != "enabled"
     enable = as_root(host, "systemctl", "enable", name, to=f"start {name} at boot")
     fail_if(disabled, host, f"does not start the service {name} at boot", repair=enable)
 
@@ -67,9 +72,5 @@ def listening(host: Any, port: int) -> list[str]:
 
 
 def engine_info(host: Any, cluster: ClusterView) -> dict[str, Any]:
-    """Return the response of ``/info`` of the node's Engine; fail if it does not answer."""
-    try:
-        return dict(cluster.engine(node_of(host, cluster), "ask its Docker Engine").get("/info"))
-    except NoAnswer as error:
-        fail_with([error.finding])
-        raise
+    """Return the response of ``/info`` of the node's Engine. Raises NoAnswer."""
+    return dict(cluster.engine(node_of(host, cluster), "ask its Docker Engine").get("/info"))

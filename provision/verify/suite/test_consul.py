@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from provision.access.repairs import BOOTSTRAP, BOOTSTRAP_CONSUL
 from provision.access.view import ClusterView
 from provision.verify.checks import consul, consul_catalog, consul_security, versions
 from provision.verify.checks.base import Check
@@ -22,16 +23,15 @@ from provision.verify.suite.support import (
 CONFIG_DIRECTORY = "/etc/consul.d"
 
 
-def test_service_runs_and_starts_at_boot(host: Any) -> None:
-    expect_service(host, "consul")
+def test_service_runs_and_starts_at_boot(host: Any, cluster: ClusterView) -> None:
+    expect_service(host, cluster, "consul")
 
 
 def test_http_api_is_on_loopback_only(host: Any) -> None:
     addresses = listening(host, 8500)
-    if not addresses:
-        fail_if(True, host, "does not serve Consul's HTTP API", hint="run `provision bootstrap`")
+    fail_if(not addresses, host, "does not serve Consul's HTTP API", repair=BOOTSTRAP)
     problem = f"serves Consul's HTTP API on {', '.join(addresses)} instead of only 127.0.0.1"
-    fail_if(addresses != ["127.0.0.1"], host, problem, hint="run `provision bootstrap consul`")
+    fail_if(addresses != ["127.0.0.1"], host, problem, repair=BOOTSTRAP_CONSUL)
 
 
 def test_secrets_are_private(host: Any) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from provision.access import repairs
 from provision.access.view import ClusterView
 from provision.verify.checks import tls, versions
 from provision.verify.checks.base import Check
@@ -20,8 +19,8 @@ from provision.verify.suite.support import (
 )
 
 
-def test_service_runs_and_starts_at_boot(host: Any) -> None:
-    expect_service(host, "docker")
+def test_service_runs_and_starts_at_boot(host: Any, cluster: ClusterView) -> None:
+    expect_service(host, cluster, "docker")
 
 
 def test_engine_answers(host: Any, cluster: ClusterView) -> None:
@@ -49,7 +48,7 @@ def test_engine_is_not_on_the_network_without_tls(host: Any) -> None:
     addresses = ", ".join(listening(host, 2375))
     problem = f"serves Docker without authentication on port 2375 of {addresses}"
     hint = "remove this address from `hosts` in /etc/docker/daemon.json and restart Docker"
-    fail_if(bool(addresses), host, problem, hint=hint, choices=(repairs.by_hand(hint),))
+    fail_if(bool(addresses), host, problem, hint=hint)
 
 
 def test_storage_driver_is_overlay(host: Any, cluster: ClusterView) -> None:

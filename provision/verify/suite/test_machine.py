@@ -43,7 +43,8 @@ def test_systemd_is_up(host: Any) -> None:
     state = host.run("systemctl is-system-running").stdout.strip()
     if state == "running":
         return
-    fail_if(state not in ("degraded", "starting"), host, f"has systemd in state {state}")
+    hint = "let it finish its shutdown or boot, or end its rescue mode with `systemctl default`"
+    fail_if(state not in ("degraded", "starting"), host, f"has systemd in state {state}", hint=hint)
     failed_lines = host.run("systemctl --failed --no-legend --plain").stdout.splitlines()
     failed = [line.split()[0] for line in failed_lines if line.strip()]
     units = " ".join(unit for unit in failed if unit.startswith(CLUSTER_UNITS))
@@ -62,7 +63,8 @@ def test_has_the_cluster_address(host: Any, cluster: ClusterView) -> None:
     if cluster.variables(node.name).get("cluster_listen_address") in addresses:
         return  # The node is behind NAT.
     problem = f"does not have the cluster address {node.address}"
-    fail_if(True, host, problem, f"it has {', '.join(addresses)}")
+    hint = "give it this address again in its network configuration"
+    fail_if(True, host, problem, f"it has {', '.join(addresses)}", hint)
 
 
 def test_clock_agrees_with_this_machine(host: Any) -> None:
@@ -75,8 +77,7 @@ def test_clock_agrees_with_this_machine(host: Any) -> None:
 
 
 def test_has_free_disk(host: Any, cluster: ClusterView) -> None:
-    node = node_of(host, cluster)
-    fail_with(cluster.for_each([node], lambda node: programs.full_disks(cluster, node)))
+    fail_with(programs.full_disks(cluster, node_of(host, cluster)))
 
 
 def cluster_checks(view: ClusterView) -> Sequence[Check]:

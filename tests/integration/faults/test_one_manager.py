@@ -1,12 +1,15 @@
 """Faults and deadlines of a cluster in which no other node has a copy of the state."""
 
 import json
+import re
+import shlex
 import subprocess
 
 import pytest
 
 from tests.integration.faults import aging, matrix, scripts
 from tests.integration.faults.patient import patient
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.scenario, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -20,6 +23,39 @@ def cluster(tmp_path_factory):
 @pytest.mark.parametrize("name", matrix.ONE_MANAGER)
 def test_hints_repair_a_fault_or_name_the_choices(cluster, name):
     cluster.go_through(matrix.ONE_MANAGER[name])
+
+
+def test_deliberate_states_are_named_and_survive_a_bootstrap(cluster):
+    def states():
+        warnings = json.loads(cluster.run("status", "--json", expect=None).stdout)["warnings"]
+        return [line for line in warnings if re.search("maintenance|holds the|disabled", line)]
+
+    cluster("consul --management services register -name=shop")
+    cluster("consul --management maint -enable -service=shop")
+    cluster("consul --management maint -enable -reason 'disk swap'")
+    cluster.sh(1, f"docker node update --availability pause {cluster.node(2)}")
+    cluster.sh(2, "apt-mark hold bash; systemctl disable docker.service")
+    cluster("bootstrap")
+    assert cluster.report()[0] == {"swarm.nodes"}
+    assert not cluster.report("consul.dns or consul.registration or swarm.overlay")[1]
+    lines = states()
+    assert len(lines) == 4, lines
+    for line in lines:
+        cluster.execute(shlex.split(line.split("`")[1]))
+    cluster.choose("end that")
+    assert states() == []
+    cluster("consul --management services deregister -id=shop")
+    cluster.wait_until_healthy()
+
+
+def test_a_masked_docker_and_an_agent_that_has_left_are_named(cluster):
+    cluster(f"consul --management --node {cluster.node(2)} leave")
+    cluster.sh(2, "systemctl stop docker.socket docker; systemctl mask docker.service")
+    assert "has masked docker.service" in cluster("bootstrap", expect=2)
+    assert not cluster.report()[2]
+    eventually(lambda: "`consul leave`" in cluster("status --json", expect=2), "the agent is named")
+    cluster.choose("allow it to start")
+    cluster.follow_hints()
 
 
 def test_a_reboot_restarts_servers_but_no_finished_task(cluster):

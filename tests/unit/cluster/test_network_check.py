@@ -31,7 +31,7 @@ def run(nodes: FakeNetwork, *parts: str, **variables: Any) -> tuple[int, list[st
 
 def test_a_blocked_port_stops_a_join_but_no_repair(nodes: FakeNetwork) -> None:
     nodes.is_blocked = lambda *link: link == ("n4", "n1", "2377/tcp")
-    assert run(nodes)[1][0] == "warning: n4 cannot reach n1 on TCP 2377"
+    assert run(nodes)[1][0] == "warning: n4 cannot reach n1 on TCP 2377; allow this traffic"
     nodes.joining = {"n4"}
     with pytest.raises(MachineError, match="n4 cannot reach n1 on TCP 2377"):
         run(nodes)

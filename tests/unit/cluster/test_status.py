@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from provision.access.repairs import BOOTSTRAP
 from provision.cluster.commands.status import CheckStatus, Explanations, NodeStatus, Status
 from provision.verify.checks.base import CLUSTER, Finding
 from tests.unit.cluster.static_cluster import static_cluster
@@ -36,7 +37,9 @@ def test_each_state_of_a_node_has_one_command_that_repairs_it(
         NodeStatus("n1", "10.0.0.1", roles="manager", **HEALTHY),
         NodeStatus("n2", "10.0.0.2", roles="manager", **{**HEALTHY, **node}),
     ]
-    checks = [CheckStatus("swarm.nodes", "all are ready", [Finding("n2", "is down")])]
+    checks = [
+        CheckStatus("swarm.nodes", "all are ready", [Finding("n2", "is down", repair=BOOTSTRAP)])
+    ]
     repair = Status(static_cluster(tmp_path, {}), rows, checks, []).repair
     assert repair is not None
     assert repair[0] == command

@@ -22,8 +22,8 @@ class Ports(FakeNodes):
         super().__init__()
         self._accepting = accepting
 
-    def run(self, node: str, command: str, stdin: str = "") -> Answer:
-        return Answer(0, self._accepting[node], "")
+    def probe(self, node: str, function: str, arguments: Any) -> Answer:
+        return Answer(0, f"[{','.join(self._accepting[node].split())}]", "")
 
 
 def service(port: int, mode: str, protocol: str = "tcp", running: int = 1) -> dict[str, Any]:

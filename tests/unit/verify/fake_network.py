@@ -45,7 +45,7 @@ class FakeNetwork(FakeNodes):
     def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
         if node in self.unreachable:
             return Answer(UNREACHABLE, "", "no route")
-        step, values = arguments
+        _, step, values = arguments
         own = next(other for other in self.nodes if other.name == node)
         return Answer(0, json.dumps(getattr(self, f"_{step}")(own, *values)), "")
 
@@ -77,5 +77,5 @@ class FakeNetwork(FakeNodes):
             self.watching.remove(node.name)
         return {"datagrams": list(self._arrived[node.name].items()), "connections": []}
 
-    def _firewalls(self, *_: Any) -> Any:
+    def _find(self, *_: Any) -> Any:
         return self.firewalls

@@ -62,6 +62,7 @@ class Api(FakeNodes):
         return self._answer(node, self.bodies["snapshot"])
 
     def probe(self, node: str, function: str, arguments: Sequence[Any]) -> Answer:
+        _, function, arguments = arguments
         name = f"{function} {arguments[1]}" if function == "open_port" else function
         return self._answer(node, json.dumps(self._body(node, name)))
 
@@ -353,6 +354,7 @@ def test_faults_are_found(
     break_it(api)
     findings = findings_of(check, api)
     assert any(f.node == node and words in str(f) for f in findings), [str(f) for f in findings]
+    assert all(bool(f.repair) != bool(f.choices) for f in findings)
 
 
 @pytest.mark.parametrize("check", CHECKS, ids=lambda p: p.name)
@@ -392,7 +394,7 @@ def test_a_declared_node_outside_the_swarm_is_not_reported_as_unknown(
     """The managers still list the node with its ID, but the node no longer reports this ID."""
     api = healthy()
     break_it(api)
-    assert [(finding.node, finding.hint) for finding in findings_of(swarm.identity, api)] == [
+    assert [(finding.node, finding.advice) for finding in findings_of(swarm.identity, api)] == [
         ("n3", hint)
     ]
 
@@ -409,7 +411,7 @@ def test_the_encryption_check_fails_if_a_declared_node_is_not_in_the_gossip() ->
     api = healthy()
     api.bodies["/v1/operator/keyring"] = [{"WAN": False, "NumNodes": 3, "Keys": {"k": 3}}]
     (finding,) = findings_of(consul.encryption, api)
-    assert str(finding) == "the cluster has 3 of 4 nodes in Consul's gossip"
+    assert finding.problem == "has 3 of 4 nodes in Consul's gossip"
 
 
 def test_only_old_configs_of_interrupted_checks_are_removed() -> None:

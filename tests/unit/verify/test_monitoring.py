@@ -52,7 +52,7 @@ VIEW = ClusterView(NODES, FakeNodes(PROMETHEUS))
 
 def test_each_node_must_provide_all_its_metrics() -> None:
     findings = monitoring.targets(NODES[0]).findings(VIEW)
-    assert list(map(str, findings)) == [
+    assert [f"{f.node} {f.problem}: {f.reason}" for f in findings] == [
         "n2 sends no metrics of docker to Prometheus: HTTP status 502",
         "n2 sends no metrics of consul to Prometheus: it is missing in Consul's catalog",
     ]

@@ -47,7 +47,7 @@ def test_a_new_node_tries_every_member() -> None:
     nodes = swarm(30)
     nodes.joining = {"n30"}
     nodes.is_blocked = lambda *link: link == ("n30", "n9", "7946/udp")
-    assert lines(network.ports, nodes)[0] == "n30 cannot reach n9 on UDP 7946"
+    assert lines(network.ports, nodes)[0] == "n30 cannot reach n9 on UDP 7946; allow this traffic"
 
 
 def test_lost_packets_are_sent_again() -> None:
@@ -70,7 +70,8 @@ def test_the_swarms_own_port_and_esp_are_tried() -> None:
     nodes = swarm(2, {"Name": "secret", "Options": {"encrypted": ""}}, port=9789)
     nodes.is_blocked = lambda _, receiver, port: receiver == "n2" and port in ("9789/udp", "0/esp")
     assert (
-        lines(network.ports, nodes)[0] == "n1 cannot reach n2 on UDP 9789 and ESP (IP protocol 50)"
+        lines(network.ports, nodes)[0]
+        == "n1 cannot reach n2 on UDP 9789 and ESP (IP protocol 50); allow this traffic"
     )
 
 
@@ -87,7 +88,7 @@ def test_without_a_usable_firewall_the_advice_is_the_security_group(firewalls: A
 def test_an_unreachable_node_is_no_blocked_port() -> None:
     nodes = swarm(5)
     nodes.unreachable = {"n4"}
-    assert lines(network.ports, nodes) == ["n4 cannot be reached: no route"]
+    assert lines(network.ports, nodes) == ["n4 cannot be reached: no route; run `provision up`"]
 
 
 @pytest.mark.parametrize("check", ["machine.ports", "swarm.mtu"])

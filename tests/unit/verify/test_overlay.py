@@ -108,7 +108,7 @@ def test_a_blocked_port_ends_the_wait() -> None:
     nodes = running_swarm(3, n2="silent")
     nodes.is_blocked = lambda *link: link == ("n1", "n2", "4789/udp")
     problem, _ = overlay.overlay.findings(nodes.view)
-    assert str(problem) == "n1 cannot reach n2 on UDP 4789"
+    assert str(problem) == "n1 cannot reach n2 on UDP 4789; allow this traffic"
 
 
 def test_another_source_address_ends_the_wait() -> None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import socket
-import subprocess
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
+from provision.agent import probe
 from provision.cli.status import _service_row
 from provision.cluster.commands.status import NodeStatus, repair
 from provision.verify.checks import published
@@ -19,13 +20,12 @@ NODES = [Node(f"n{number}", f"127.0.0.{number}", "manager", "") for number in (1
 
 
 class LoopbackNodes(FakeNodes):
-    """Nodes whose commands run on this machine. n3 cannot be reached."""
+    """Nodes whose probes run on this machine. n3 cannot be reached."""
 
-    def run(self, node: str, command: str, stdin: str = "") -> Answer:
+    def probe(self, node: str, function: str, arguments: Any) -> Answer:
         if node == "n3":
             return Answer(UNREACHABLE, "", "no route")
-        result = subprocess.run(["sh", "-c", command], capture_output=True, text=True)
-        return Answer(result.returncode, result.stdout, result.stderr)
+        return Answer(0, json.dumps(probe.call(*arguments)), "")
 
 
 @pytest.fixture

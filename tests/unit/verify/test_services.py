@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from provision.access import task_history
+from provision.access.view import ClusterView
 from provision.verify.checks import published, services
 from tests.unit.task_histories import recorded, view_of
 
@@ -12,7 +13,7 @@ from tests.unit.task_histories import recorded, view_of
 @pytest.fixture(autouse=True)
 def undisturbed_node(monkeypatch):
     monkeypatch.setattr(task_history, "was_stopped", lambda view, task: False)
-    monkeypatch.setattr(services, "ask", lambda view, node, question: 0)
+    monkeypatch.setattr(ClusterView, "call", lambda *_, action: 0)
 
 
 def findings(*rows):
@@ -62,7 +63,7 @@ def test_a_failed_run_is_repeated_unasked_only_if_it_ended_with_its_engine(monke
     assert (finding.is_final, finding.repair) == (True, None)
 
     started = task_history.seconds(tasks[0]["Status"]["Timestamp"]) - 1
-    monkeypatch.setattr(services, "ask", lambda view, node, question: started)
+    monkeypatch.setattr(ClusterView, "call", lambda *_, action: started)
     (finding,) = findings(service, tasks)
     assert finding.repair == services.start_again("broken")
 

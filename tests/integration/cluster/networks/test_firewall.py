@@ -95,7 +95,7 @@ def test_the_overlay_check_names_a_blocked_port_and_the_pair(
         type filter hook input priority 5; udp dport 4789 drop;
     }; }""")
     result = cli.run("verify", "-k", "overlay", expect=2)
-    assert f"{first.name} cannot reach {second.name} on UDP 4789\n" in result.stdout
+    assert f"{first.name} cannot reach {second.name} on UDP 4789;" in result.stdout
     assert "bootstrap" not in result.stdout + result.stderr
     follow_findings(result.stdout, site.servers)
     assert cli.verify("-k", "ports")["machine: ports"] == ""

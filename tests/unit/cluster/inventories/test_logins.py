@@ -6,10 +6,11 @@ import io
 import textwrap
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from provision.access.agent_nodes import AgentNodes, PasswordRefused
+from provision.access.agent_nodes import AgentNodes, PasswordRefused, UnreachableNodes
 from provision.access.view import UNREACHABLE
 from provision.cli.app import run
 from provision.cli.command_passwords import CommandPasswords
@@ -18,7 +19,8 @@ from provision.cluster.inventories.passwords import Passwords, using
 from provision.cluster.servers import read_servers
 from provision.errors import ProvisionError
 from provision.inventory import Vault
-from provision.transport.become import refusal
+from provision.transport.become import explain
+from provision.transport.login_errors import login_error
 from provision.transport.target import Become, Target
 from tests.unit.cluster.inventories.project import Project
 
@@ -174,7 +176,7 @@ class RefusingSudo:
     """Sessions to a node whose sudo prints a text."""
 
     def __init__(self, text: str) -> None:
-        self.refusal, self.attempts = refusal(text), 0
+        self.refusal, self.attempts = explain(text), 0
 
     def get(self, target: Target, become: Become) -> Any:
         self.attempts += 1
@@ -195,3 +197,17 @@ def test_a_refused_password_is_an_error_and_is_not_tried_again(text: str) -> Non
 def test_a_user_without_sudo_still_makes_a_node_unreachable() -> None:
     sessions: Any = RefusingSudo("ops is not in the sudoers file")
     assert AgentNodes({"a": Target("a")}, sessions).run("a", "true").rc == UNREACHABLE
+
+
+@pytest.mark.parametrize(
+    ("log", "refused"),
+    [
+        ("root@a: Permission denied (publickey).", {"a"}),
+        ("ssh: connect to host a port 22: Permission denied", set()),  # from a local firewall
+    ],
+)
+def test_only_the_server_refuses_a_login(log: str, refused: set[str]) -> None:
+    sessions, unreachable = Mock(), UnreachableNodes()
+    sessions.get.side_effect = login_error(Target("a"), log)
+    AgentNodes({"a": Target("a")}, sessions, unreachable).run("a", "true")
+    assert unreachable.refused == refused
