@@ -83,13 +83,12 @@ def observe(nodes: Nodes, swarm: Snapshot, request: Request) -> Snapshot:
     has_new_network = any("body" in n and n["name"] not in existing for n in stack.networks)
     needs_ipvs = any(s.get("EndpointSpec", {}).get("Mode") != "dnsrr" for s in stack.services)
     may_be_stopped = stack.services and any(swarm.health(name).exited for name in swarm.services)
-    findings = services.replicas.findings(nodes.view) if may_be_stopped else []
     return replace(
         snapshot,
         images=images,
         copies=_copies(nodes, snapshot, request),
         paths=_paths(nodes, request),
-        stopped=[finding.node.removeprefix("service ") for finding in findings if finding.repair],
+        stopped=services.stopped_services(nodes.view) if may_be_stopped else [],
         without_ipvs=_without_ipvs(nodes) if needs_ipvs else [],
         mtu=overlay_mtu(nodes.cluster, nodes.view) if has_new_network else 0,
     )
