@@ -56,5 +56,6 @@ BOOTSTRAP_CONSUL = provision("bootstrap consul", to="configure Consul, and let a
 BOOTSTRAP_SWARM = provision("bootstrap swarm", to="configure the swarm, and let nodes join again")
 UNLOCK = provision("swarm unlock", to="let locked managers back into the swarm")
 CONNECT = provision("up", to="start the machine, or show why SSH fails")
+ADD_NODE = by_hand("add it to the cluster with `provision up USER@HOST`")
 READ_LOGS = by_hand("if this lasts, read `journalctl -u docker -u consul` on the node")
 """For an error whose cause is unknown, so that no command is known to repair it."""

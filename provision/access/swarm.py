@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from provision.access import repairs
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.errors import UsageError
 
@@ -77,9 +76,7 @@ def renamed(node: Node, host_name: str) -> Finding | None:
     hint = "run `provision up` to record it, if this is an existing server"
     if not re.fullmatch(r"[\d.]+|.*:.*", recorded):  # An address is no host name.
         hint += f", or `hostnamectl set-hostname {recorded}` on the node to change it back"
-    return Finding(
-        node.name, f"has the host name {host_name}", hint=hint, choices=(repairs.by_hand(hint),)
-    )
+    return Finding(node.name, f"has the host name {host_name}", hint=hint)
 
 
 def swarm_of(view: ClusterView, node: Node) -> dict[str, Any]:
@@ -117,10 +114,14 @@ def answering_manager(view: ClusterView, *, exclude: Node | None = None) -> Node
     raise NoAnswer(Finding(CLUSTER, "has no swarm manager that answers", reasons, hint))
 
 
+def node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
+    """Return the swarm's nodes as the Engine lists them. Raises NoAnswer."""
+    return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
+
+
 def members(view: ClusterView, manager: Node) -> list[Member]:
     """Return all nodes of the swarm. Raises NoAnswer if the manager is down or has no quorum."""
-    rows = view.engine(manager, "list the swarm's nodes").get("/nodes")
-    return [_member(node_name(view.nodes, row), row) for row in rows]
+    return [_member(node_name(view.nodes, row), row) for row in node_rows(view, manager)]
 
 
 def member(view: ClusterView, manager: Node, name: str) -> Member:

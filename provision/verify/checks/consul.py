@@ -157,7 +157,7 @@ def _members(view: ClusterView, node: Node) -> Iterator[Finding]:
 
 def _undeclared(name: str) -> tuple[repairs.Repair, ...]:
     return (
-        repairs.by_hand("add it to the cluster with `provision up USER@HOST`"),
+        repairs.ADD_NODE,
         repairs.provision(
             "consul --management force-leave -prune --", name, to="forget it once it is off"
         ),

@@ -12,12 +12,12 @@ from dataclasses import replace
 
 from provision.access.ports import SWARM
 from provision.access.repairs import READ_LOGS
-from provision.access.swarm import answering_manager, node_name
+from provision.access.swarm import answering_manager, node_name, node_rows
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.verify.checks import network
 from provision.verify.checks.base import Check, check
 from provision.verify.checks.paths import ESP, measure, ports_in_use
-from provision.verify.checks.swarm import SERVICES, node_rows, ready_nodes
+from provision.verify.checks.swarm import SERVICES, ready_nodes
 from provision.verify.checks.workload import IMAGE, NO_TASK, NoTask, Task, Truncated, Workload
 
 START_TIMEOUT = 180.0
@@ -66,12 +66,8 @@ def _without_idle(view: ClusterView, manager: Node) -> ClusterView:
 
 def without_image(view: ClusterView) -> list[Finding]:
     """Return a finding for each active node that lacks the image of the test service."""
-
-    def check_node(node: Node) -> Iterator[Finding]:
-        view.engine(node, "find the test service's image").get(f"/images/{IMAGE}/json")
-        return iter(())
-
-    return view.for_each(view.working, check_node)
+    action, path = "find the test service's image", f"/images/{IMAGE}/json"
+    return view.ask_each(view.working, lambda node: view.engine(node, action).get(path))[1]
 
 
 def _wait_until_connected(view: ClusterView, manager: Node, workload: Workload) -> list[Finding]:

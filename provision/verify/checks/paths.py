@@ -283,9 +283,7 @@ class _Run:
                 by_receiver.setdefault(test.link.receiver, []).append(test)
 
         def read(node: Node) -> None:
-            answer = self._view.call(
-                node, network_probe.arrivals, self._token, False, action=_ACTION
-            )
+            answer = self._arrivals(node, stop=False)
             sizes = dict(answer["datagrams"])
             for test in by_receiver[node]:
                 test.size = max(test.size, min(test.goal, sizes.get(test.number, -1)))
@@ -300,11 +298,10 @@ class _Run:
         self._on_each(list(by_receiver), read)
 
     def stop(self) -> None:
-        def stop_on(node: Node) -> Iterator[Finding]:
-            self._view.call(node, network_probe.arrivals, self._token, True, action=_ACTION)
-            return iter(())
+        self._view.ask_each(self._nodes, lambda node: self._arrivals(node, stop=True))
 
-        self._view.for_each(self._nodes, stop_on)
+    def _arrivals(self, node: Node, *, stop: bool) -> dict[str, Any]:
+        return self._view.call(node, network_probe.arrivals, self._token, stop, action=_ACTION)
 
     def conclude(self) -> Measurement:
         result = self._result

@@ -11,7 +11,14 @@ from typing import Any
 
 from provision.access import repairs
 from provision.access.repairs import BOOTSTRAP_SWARM, READ_LOGS, UNLOCK
-from provision.access.swarm import answering_manager, name_of_host, node_name, renamed, swarm_of
+from provision.access.swarm import (
+    answering_manager,
+    name_of_host,
+    node_name,
+    node_rows,
+    renamed,
+    swarm_of,
+)
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.verify.checks.base import Check, check
@@ -114,7 +121,7 @@ def identity(view: ClusterView) -> Iterator[Finding]:
             yield Finding(f"member {node_id}", "has never finished its join")
         elif name not in unidentified and name not in node_ids:
             choices = (
-                repairs.by_hand("add it to the cluster with `provision up USER@HOST`"),
+                repairs.ADD_NODE,
                 repairs.provision("docker node rm", node_id, to="forget it once it is down"),
             )
             yield Finding(name, "is in the swarm, but not in the inventory", choices=choices)
@@ -287,11 +294,6 @@ def ready_nodes(view: ClusterView, manager: Node) -> set[str]:
     """Return the names of the nodes that a manager lists as ready. Raises NoAnswer."""
     rows = node_rows(view, manager)
     return {node_name(view.nodes, row) for row in rows if row["Status"]["State"] == "ready"}
-
-
-def node_rows(view: ClusterView, manager: Node) -> list[dict[str, Any]]:
-    """Return the swarm's nodes as the Engine lists them. Raises NoAnswer."""
-    return list(view.engine(manager, "list the swarm's nodes").get("/nodes"))
 
 
 def _manager_status(row: dict[str, Any]) -> dict[str, Any]:

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from provision.access.swarm import answering_manager, name_of_host, node_name
+from provision.access.swarm import answering_manager, name_of_host, node_name, node_rows
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.verify.checks.peers import peers
@@ -95,7 +95,7 @@ class Workload:
     def create(self, view: ClusterView, manager: Node) -> None:
         """Create the service. Raises NoAnswer if the swarm refuses it."""
         # A node that cannot name the image reports that later, as the error of its task.
-        view.for_each(view.working, lambda node: _add_local_name(view, node))
+        view.ask_each(view.working, lambda node: _add_local_name(view, node))
         template: dict[str, Any] = {
             "ContainerSpec": {
                 "Image": LOCAL_IMAGE,
@@ -139,7 +139,7 @@ class Workload:
         progress of the latest task.
         """
         try:
-            nodes = view.engine(manager, "list the swarm's nodes").get("/nodes")
+            nodes = node_rows(view, manager)
             query = {"filters": {"service": [self.name]}}
             tasks = view.engine(manager, "list the service's tasks").get("/tasks", query)
         except NoAnswer:
@@ -162,7 +162,7 @@ class Workload:
 
     def tasks(self, view: ClusterView, manager: Node) -> dict[str, Task]:
         """Return a running task of each node that has one, by node name. Raises NoAnswer."""
-        nodes = view.engine(manager, "list the swarm's nodes").get("/nodes")
+        nodes = node_rows(view, manager)
         names = {row["ID"]: node_name(view.nodes, row) for row in nodes}
         query = {"filters": {"service": [self.name], "desired-state": ["running"]}}
         return {
@@ -263,11 +263,10 @@ def _execute(
     return output.decode().splitlines()
 
 
-def _add_local_name(view: ClusterView, node: Node) -> list[Finding]:
+def _add_local_name(view: ClusterView, node: Node) -> None:
     repository, _, tag = LOCAL_IMAGE.rpartition(":")
     engine = view.engine(node, "name the test service's image")
     engine.post(f"/images/{IMAGE}/tag", query={"repo": repository, "tag": tag})
-    return []
 
 
 def _remove(view: ClusterView, manager: Node, service: str) -> None:
