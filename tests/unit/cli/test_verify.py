@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 
+from provision.access.repairs import BOOTSTRAP
+from provision.access.view import Finding
 from provision.cli.app import run
 from provision.cluster.commands.status import NodeStatus
-from provision.verify.results import CheckResult
+from provision.verify.results import CheckResult, Failure
 from provision.verify.run import Verdict
 
 MESSAGES = ["n2 is down in the swarm\nn2 is not reachable", "n1 has no Consul leader"]
@@ -31,6 +33,8 @@ def output(
             CheckResult("swarm", f"check {number}", "", "failed", message, 0.1)
             for number, message in enumerate(MESSAGES)
         ]
+
+        results[1] = Failure(results[1], [Finding("n1", "has no Consul leader", repair=BOOTSTRAP)])
 
         def verify(*arguments: Any, started: Any, report: Any, **others: Any) -> Verdict:
             started({"swarm": len(results)}, nodes)
