@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from functools import partial
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,6 +21,12 @@ from provision.cli.operation import (
 from provision.cli.output import table
 from provision.cluster.act.steps import Step
 from provision.errors import UsageError
+
+if TYPE_CHECKING:
+    from provision.cluster.nodes.planning import Plan
+    from provision.cluster.operation import Operation
+    from provision.cluster.survey.changes import Effect
+    from provision.cluster.survey.consent import Consent
 
 node_argument = click.argument("node", metavar="NODE", shell_complete=complete_nodes)
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
@@ -123,29 +130,48 @@ def activate(ctx: click.Context, /, node: str) -> None:
 def _set_availability(
     ctx: click.Context, node: str, availability: str, wait: float | None, move_data: bool = False
 ) -> None:
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.placement import of_drain, set_availability
+    from provision.cluster.nodes.observe import observe_member
+    from provision.cluster.nodes.planning import plan_availability
+
+    def plan(operation: Operation, name: str, moves: Sequence[Effect]) -> Plan:
+        return plan_availability(observe_member(operation, name), name, availability, wait, moves)
+
+    _change(ctx, node, plan, evacuate=(wait or 0) if move_data else None)
+
+
+def _change(
+    ctx: click.Context,
+    node: str,
+    plan: Callable[[Operation, str, Sequence[Effect]], Plan],
+    *,
+    evacuate: float | None = None,
+    removal: Consent | None = None,
+) -> None:
+    """Run the plan for a node.
+
+    Parameters:
+        evacuate: first move the data off the node, and wait for so many seconds per service.
+        removal: the consent to the node's removal. Other changes ask only on a terminal.
+    """
+    from provision.cluster.operation import Operation
     from provision.data.commands import evacuation
 
-    def plan(operation: SwarmOperation) -> list[Step]:
-        target = operation.cluster.node(node)
-        moves = evacuation(operation, target, wait or 0) if move_data else []
-        moved = {effect.name for step in moves for effect in step.effects}
-        effects = of_drain(operation, target) if availability == "drain" else []
-        run = partial(set_availability, operation, target, availability, wait=wait)
-        description = f"set the availability of {target.name} to {availability}"
-        return [
-            *moves,
-            Step(
-                description,
-                run,
-                [e for e in effects if e.name not in moved],
-                repairs=not move_data,
-                disturbs=availability != "active",
-            ),
-        ]
+    def steps(operation: Operation) -> list[Step]:
+        target, question = operation.cluster.node(node), ""
+        if removal and operation.cluster.declaration.node(target.name).is_server:
+            question = f"Remove {target.name} from the cluster? The server keeps its software and "
+            question += "its volumes."
+        elif removal:
+            question = f"Remove {target.name}, and destroy its machine?"
+        moves = [] if evacuate is None else evacuation(operation, target, evacuate)
+        actions = plan(operation, target.name, [e for step in moves for e in step.effects])
+        own = [action.bound(operation, question, terminal_only=not removal) for action in actions]
+        if evacuate is None:
+            return own
+        # An interrupted move has to end before another one is planned.
+        return moves + [dataclasses.replace(step, repairs=False) for step in own]
 
-    change_cluster(ctx, SwarmOperation, plan)
+    change_cluster(ctx, Operation, steps, complete=not removal, consent=removal)
 
 
 @command.command("label")
@@ -165,8 +191,8 @@ def label(
     Other labels are kept. To place a service by label, use the constraint
     `node.labels.KEY==VALUE`. A node that is replaced keeps its labels.
     """
-    from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.placement import change_labels
+    from provision.cluster.nodes.observe import observe_member
+    from provision.cluster.nodes.planning import plan_labels
 
     for text in labels:
         if "=" not in text.lstrip("="):
@@ -179,16 +205,11 @@ def label(
             hint="add KEY=VALUE, or run `provision node ls` to see the current labels",
         )
 
-    def plan(operation: SwarmOperation) -> list[Step]:
-        target, new_labels = (
-            operation.cluster.node(node),
-            dict(text.split("=", 1) for text in labels),
-        )
-        changes = ", ".join([*labels, *(f"remove {key}" for key in removed)])
-        run = partial(change_labels, operation, target, new_labels, removed)
-        return [Step(f"label {target.name}: {changes}", run, disturbs=False)]
+    def plan(operation: Operation, name: str, _: object) -> Plan:
+        new = dict(text.split("=", 1) for text in labels)
+        return plan_labels(observe_member(operation, name), name, new, removed)
 
-    change_cluster(ctx, SwarmOperation, plan)
+    _change(ctx, node, plan)
 
 
 @command.command("promote")
@@ -198,14 +219,10 @@ def label(
 @gated
 def promote(ctx: click.Context, /, node: str) -> None:
     """Make a node a swarm manager and Consul server."""
-    from provision.cluster.nodes.roles import promote
-    from provision.cluster.operation import Operation
+    from provision.cluster.nodes.commands import membership_plan
+    from provision.cluster.nodes.planning import Request
 
-    def plan(operation: Operation) -> list[Step]:
-        target = operation.cluster.node(node)
-        return [Step(f"promote {target.name} to a manager", partial(promote, operation, target))]
-
-    change_cluster(ctx, Operation, plan)
+    _change(ctx, node, lambda operation, n, _: membership_plan(operation, Request(promoted=[n])))
 
 
 @command.command("demote")
@@ -219,13 +236,13 @@ def demote(ctx: click.Context, /, node: str, force: bool) -> None:
 
     Refuses if the cluster would lose quorum, even with --force.
     """
-    from provision.cluster.nodes.roles import demotion
-    from provision.cluster.operation import Operation
+    from provision.cluster.nodes.commands import membership_plan
+    from provision.cluster.nodes.planning import Request
 
-    def plan(operation: Operation) -> list[Step]:
-        return [demotion(operation, operation.cluster.node(node), force=force)]
+    def plan(operation: Operation, name: str, _: object) -> Plan:
+        return membership_plan(operation, Request(demoted=[name], force_cost=force))
 
-    change_cluster(ctx, Operation, plan)
+    _change(ctx, node, plan)
 
 
 @command.command("remove")
@@ -260,27 +277,15 @@ def remove(
 
     If this command is interrupted, run it again to continue.
     """
-    from provision.cluster.nodes.removal import removal_steps, update_consul
-    from provision.cluster.operation import Operation
-    from provision.data.commands import evacuation
+    from provision.cluster.nodes.commands import membership_plan
+    from provision.cluster.nodes.planning import Request
 
-    def plan(operation: Operation) -> list[Step]:
-        target = operation.cluster.node(node)
-
-        def evacuate() -> list[Step]:
-            return evacuation(operation, target, timeout) if move_data else []
-
-        return [
-            *removal_steps(operation, target, force=force, wait=timeout, evacuate=evacuate),
-            Step(
-                "update the remaining nodes",
-                partial(update_consul, operation),
-                repairs=not move_data,
-            ),
-        ]
+    def plan(operation: Operation, name: str, moves: Sequence[Effect]) -> Plan:
+        request = Request(removed=[name], force=force, force_cost=force, wait=timeout, moves=moves)
+        return membership_plan(operation, request)
 
     answers = consent(yes=yes, delete_volumes=delete_volumes)
-    change_cluster(ctx, Operation, plan, complete=False, consent=answers)
+    _change(ctx, node, plan, evacuate=timeout if move_data else None, removal=answers)
 
 
 @command.command("replace")

@@ -5,12 +5,11 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import partial
+from dataclasses import dataclass
 from pathlib import Path
 
 from provision.agent.survey.owner import MARK
-from provision.cluster.act.creation import on_each_machine
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.connections.docker_context import remove_context
 from provision.cluster.connections.machine_lookup import ClusterMachine
@@ -19,6 +18,7 @@ from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import Declaration, DeclaredNode
 from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.former_servers import Departure
+from provision.cluster.nodes.machine_steps import Destroy, RemoveCluster
 from provision.cluster.project.project_links import unlinked
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
@@ -66,93 +66,104 @@ def down(
     has_directory = store.directory.is_dir()
     # The removal of a whole cluster needs no --delete-volumes.
     consent = Consent(accept is None, True, prompt=accept, show_effect=show)
+    machines: list[Machine] = []
 
     def plan(execution: Execution) -> list[Step]:
         store, end = execution.store, Effect("delete", "cluster", name)
-        forgetting = partial(Step, f"remove {store.directory}", reach=Reach.WORKSPACE)
         if store.imported.exists():
             question = f"Forget the imported cluster '{name}'?"
-            return [forgetting(partial(_forget_import, store, progress), question=question)]
-        state, sessions = store.read(), execution.sessions
-        cluster = execution.cluster if state else _reconstruct_cluster(store, has_directory)
-        machines = cluster.driver.machines(cluster.spec)
+            return [ForgetCluster(store.directory).bound(execution, question)]
+        if store.read() is None:
+            execution.cluster = _reconstruct_cluster(store, has_directory)
+        cluster, sessions = execution.cluster, execution.sessions
+        machines[:] = cluster.driver.machines(cluster.spec)
         if not machines and not has_directory:
             raise no_such_cluster(store)
         created = [machine for machine in machines if machine.driver != "static"]
         if forget:
             _refuse_orphans(cluster, created)
             question = f"Forget cluster '{name}' and delete its keys? Its nodes stay as they are."
-            return [
-                forgetting(partial(_forget, store), [*_unlock_key(store), end], question=question)
-            ]
+            forgetting = ForgetCluster(store.directory, [*_unlock_key(store), end])
+            return [forgetting.bound(execution, question)]
         servers = [machine.name for machine in machines if machine.driver == "static"]
         _read_inventories(cluster, progress)
         is_shown = bool(servers) or accept is not None or execution.check
         survey = _look(cluster, sessions, machines, is_shown=is_shown)
         departure = Departure.plan(cluster, sessions, survey, servers)
-        effects = (
-            [*_effects(survey, created, departure), *saved_volumes.of_removal(store)]
+        names = [machine.name for machine in machines]
+        declared = cluster.declaration.names if store.state_file.exists() else ()
+        absent = [machine for machine in declared if machine not in names]
+        losses = (
+            _effects(survey, created, departure) + saved_volumes.of_removal(store)
             if is_shown
             else []
         )
-        run = partial(remove, cluster, sessions, departure, [m.name for m in machines], servers)
+        question = _question(name, created, departure)
+        # After the first step, there may be no swarm whose lock a step with effects could renew.
         return [
-            Step(
-                f"remove cluster {name}",
-                run,
-                [*effects, end],
-                question=_question(name, created, departure),
-                reach=Reach.OWNERSHIP,
-            )
+            Dissolve(name, departure, [*losses, end]).bound(execution, question),
+            *execution.bind(
+                [Destroy(names, servers, absent=absent), RemoveCluster(names + absent)]
+            ),
         ]
 
-    def remove(
-        cluster: Cluster,
-        sessions: SessionPool,
-        departure: Departure,
-        names: list[str],
-        servers: list[str],
-    ) -> list[str]:
-        released = departure.carry_out(cluster, sessions, progress)
-        sessions.close()
-        # A declared machine may have left volumes or files even if the machine does not exist.
-        declared = cluster.declaration.names if store.state_file.exists() else ()
-        everyone = list(dict.fromkeys([*names, *declared]))
-        spec = cluster.spec
-
-        def destroy(machine: str) -> None:
-            try:
-                cluster.driver.destroy(spec, machine)
-            except UsageError:
-                # A machine with a declared name may belong to someone else, so it must stay.
-                if machine in names:
-                    raise
-                return
-            if machine in released:
-                progress(machine, "left the cluster; its software stays installed")
-            elif machine in names:
-                progress(
-                    machine, "not part of the cluster any more" if machine in servers else "removed"
-                )
-
-        if failures := on_each_machine(everyone, destroy):
-            errors = "; ".join(f"{machine}: {error}" for machine, error in failures.items())
-            raise MachineError(
-                f"some machines could not be removed: {errors}", hint="run the same command again"
-            )
-        cluster.driver.cleanup(spec)
-        for machine in everyone:
-            remove_context(ClusterMachine(cluster, machine))
-        store.remove()
-        return names
-
     with unlinked(store):
-        return execute(workspace, name, plan, consent=consent) or []
+        execute(workspace, name, plan, consent=consent, progress=progress)
+    for machine in machines:
+        if machine.driver != "static" and not forget:
+            progress(machine.name, "removed")
+    return [] if forget else [machine.name for machine in machines]
 
 
-def _forget_import(store: ClusterStore, progress: Progress) -> None:
-    _forget(store)
-    progress("", "the machines still exist, because they belong to the cluster's home workspace")
+@dataclass(frozen=True)
+class Dissolve(Action[Execution]):
+    """Give the cluster up, beginning with its existing servers."""
+
+    name: str
+    departure: Departure
+    expected: Sequence[Effect]
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return f"remove cluster {self.name}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, execution: Execution, /) -> None:
+        left = self.departure.carry_out(execution.cluster, execution.sessions, execution.progress)
+        for name in self.departure.servers:
+            line = "left the cluster; its software stays installed"
+            execution.progress(name, line if name in left else "not part of the cluster any more")
+        execution.sessions.close()
+
+
+@dataclass(frozen=True)
+class ForgetCluster(Action[Execution]):
+    """Remove the directory and the Docker contexts of a cluster."""
+
+    directory: Path
+    expected: Sequence[Effect] = ()
+
+    reach = Reach.WORKSPACE
+
+    def describe(self) -> str:
+        return f"remove {self.directory}"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, execution: Execution, /) -> None:
+        store = execution.store
+        if state := store.read():
+            cluster = Cluster.from_state(store, state)
+            for machine in cluster.endpoints:
+                remove_context(ClusterMachine(cluster, machine))
+        if store.imported.exists():
+            line = "the machines still exist, because they belong to the cluster's home workspace"
+            execution.progress("", line)
+        store.remove()
 
 
 def _read_inventories(cluster: Cluster, progress: Progress) -> None:
@@ -266,16 +277,6 @@ def _unlock_key(store: ClusterStore) -> list[Effect]:
             advice = "managers need it after a restart; `docker swarm unlock-key` prints it"
             return [Effect("delete", "the", "swarm's unlock key", details=advice)]
     return []
-
-
-def _forget(store: ClusterStore) -> None:
-    """Remove the directory and the Docker contexts of a cluster."""
-    state = store.read()
-    if state is not None:
-        cluster = Cluster.from_state(store, state)
-        for machine in cluster.endpoints:
-            remove_context(ClusterMachine(cluster, machine))
-    store.remove()
 
 
 def _reconstruct_cluster(store: ClusterStore, has_directory: bool) -> Cluster:

@@ -143,7 +143,7 @@ def regenerate_certs(
     from provision.cluster.machine.lifecycle import regenerate
 
     machines = find_machines(ctx, names)
-    answers = consent(yes=force, option="--force")
+    answers = consent(yes=force, delete_volumes=force, option="--force")
     with open_output(ctx) as output:
         regenerate(
             machines,

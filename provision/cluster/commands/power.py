@@ -6,17 +6,19 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from provision import grouping
 from provision.access.view import Finding
 from provision.cluster import ownership, servers
-from provision.cluster.act.creation import on_each_machine, raise_failures
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.commands import first_aid, status
 from provision.cluster.credentials import consul_tls
 from provision.cluster.gate.executor import Execution, execute
-from provision.cluster.machine.lifecycle import protection, start_locked
+from provision.cluster.nodes.machine_steps import Start
+from provision.cluster.nodes.planning import plan_stop
+from provision.cluster.nodes.snapshot import Snapshot
 from provision.cluster.operation import Operation
 from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
@@ -26,7 +28,6 @@ from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState
 from provision.report.command_output import CommandOutput, PhaseOutput
-from provision.transport.pool import SessionPool
 from provision.verify.checks import consul, consul_security, services, swarm
 from provision.verify.checks.base import Check
 from provision.waiting import attempts
@@ -80,41 +81,11 @@ def stop(
         ]
         if not names:
             return []
-        losses = list(outage.losses(execution.survey, names))
-        stop_all = partial(_power_off, execution.cluster, names, output)
-        return [
-            protection(execution, names),
-            Step(f"stop {grouping.names(names)}", stop_all, losses, reach=Reach.MACHINES),
-        ]
+        *pinning, stop = plan_stop(Snapshot(execution.cluster.declaration, execution.survey), names)
+        result = f"{len(names)} stopped"
+        return [*execution.bind(pinning), _in_phase(execution, output, stop, result)]
 
-    return (
-        execute(
-            workspace,
-            name,
-            plan,
-            consent=consent,
-            progress=output.progress,
-        )
-        or []
-    )
-
-
-def _power_off(cluster: Cluster, names: list[str], output: CommandOutput) -> list[str]:
-    with output.phase("Machines") as phase:
-
-        def power_off(machine: str) -> None:
-            cluster.driver.stop(cluster.spec, machine)
-            phase.progress(machine, "stopped")
-
-        # Managers stop first, so that none of them moves the tasks of a stopped worker.
-        managers = {node.name for node in cluster.declaration.managers}
-        for group in (
-            [n for n in names if n in managers],
-            [n for n in names if n not in managers],
-        ):
-            raise_failures(on_each_machine(group, power_off), "could not be stopped")
-        phase.result = f"{len(names)} stopped"
-    return names
+    return execute(workspace, name, plan, consent=consent, progress=output.progress) or []
 
 
 def start(
@@ -146,46 +117,57 @@ def start(
                 f"these machines of cluster '{name}' no longer exist: {grouping.names(lost)}",
                 hint="run `provision up` to create them and to start the others",
             )
-        stopped = _silent(states)
+        stopped = {n: f"its machine is {s}" for n, s in states.items() if s != MachineState.RUNNING}
         owner.refuse(cluster, look(cluster, execution.sessions, parts=["owner"], skip=stopped))
+        counts = {"started": len(stopped), "running": len(states) - len(stopped)}
+        result = ", ".join(f"{count} {text}" for text, count in counts.items() if count)
         return [
-            Step(
-                f"start {grouping.names(stopped) or 'no machine'}",
-                partial(power_on, cluster, list(stopped)),
-                reach=Reach.MACHINES,
-            ),
-            Step(
-                "wait until the cluster is healthy",
-                lambda: Started(list(stopped), wait(cluster)),
-                reach=Reach.MACHINES,
-            ),
+            _in_phase(execution, output, Start(list(stopped)), result),
+            AwaitCluster(list(stopped), timeout).bound((execution, output)),
         ]
-
-    def power_on(cluster: Cluster, names: list[str]) -> None:
-        with output.phase("Machines") as phase:
-            if names:
-                start_locked(names, cluster, phase.progress, [phase])
-            counts = {"started": len(names), "running": len(cluster.nodes) - len(names)}
-            phase.result = ", ".join(f"{count} {text}" for text, count in counts.items() if count)
-
-    def wait(cluster: Cluster) -> tuple[str, str] | None:
-        with SessionPool() as sessions, output.phase("Health") as phase:
-            ownership.require_owner(cluster, sessions)
-            operation = Operation(cluster, sessions, partial(phase.progress, ""), [phase])
-            return _wait_until_healthy(operation, phase, timeout)
 
     started: Started = execute(workspace, name, plan)
     return started
 
 
+@dataclass(frozen=True)
+class AwaitCluster(Action[tuple[Execution, CommandOutput]]):
+    """Repair what a shutdown leaves behind, which can be observed only after the start."""
+
+    started: Sequence[str]
+    timeout: float
+
+    reach = Reach.MACHINES
+
+    def describe(self) -> str:
+        return "wait until the cluster is healthy"
+
+    def run(self, context: tuple[Execution, CommandOutput], /) -> Started:
+        execution, output = context
+        with output.phase("Health") as phase:
+            ownership.require_owner(execution.cluster, execution.sessions)
+            next_step = _wait_until_healthy(_operation(execution, phase), phase, self.timeout)
+        return Started(self.started, next_step)
+
+
+def _in_phase(
+    execution: Execution, output: CommandOutput, action: Action[Operation], result: str
+) -> Step:
+    def run() -> Any:
+        with output.phase("Machines") as phase:
+            value, phase.result = action.run(_operation(execution, phase)), result
+        return value
+
+    return replace(execution.bind([action])[0], run=run)
+
+
+def _operation(execution: Execution, phase: PhaseOutput) -> Operation:
+    return Operation(execution.cluster, execution.sessions, partial(phase.progress, ""), [phase])
+
+
 def _states(cluster: Cluster) -> dict[str, MachineState]:
     states = {machine.name: machine.state for machine in cluster.driver.machines(cluster.spec)}
     return {name: states.get(name, MachineState.ABSENT) for name in cluster.declaration.names}
-
-
-def _silent(states: dict[str, MachineState]) -> dict[str, str]:
-    """Return the machines that cannot answer, each with the reason."""
-    return {n: f"its machine is {s}" for n, s in states.items() if s is not MachineState.RUNNING}
 
 
 def _refuse_servers(cluster: Cluster) -> None:

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from provision import hostport
 from provision.access.view import CONNECTION_REFUSED, ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.operation import Operation, data_directory
+from provision.cluster.operation import Operation, consul_data
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.waiting import attempts
@@ -64,7 +64,8 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool, disable: bool
         return
     if is_reachable:
         _stop_agent(operation, node)
-        operation.run(node, f"systemctl {'disable --now' if disable else 'stop'} --quiet consul")
+        verb = ["disable", "--now"] if disable else ["stop"]
+        operation.view.output(node, "systemctl", *verb, "--quiet", "consul", action="stop Consul")
     entries: list[_Entry] = []
     for _ in attempts(REMOVAL_TIMEOUT, 1):
         if not (entries := _remaining_entries(operation.view, server, node)):
@@ -87,7 +88,8 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool, disable: bool
 
 def forget_raft(operation: Operation, node: Node) -> None:
     """Remove a former server's raft data, which would prevent it from becoming a server again."""
-    operation.run(node, f"rm -rf {data_directory(operation.cluster, node)}/raft")
+    folder = f"{consul_data(operation.cluster, node)}/raft"
+    operation.view.output(node, "rm", "-rf", folder, action="remove Consul's raft data")
 
 
 class _Entry(NamedTuple):

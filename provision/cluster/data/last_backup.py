@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
+from typing import Any
 
-from provision.access.view import Node
+from provision.access.view import ClusterView, Finding, Node
+from provision.agent.disks import write_record
 from provision.cluster.operation import Operation
 from provision.errors import ProvisionError
 from provision.machines.store import ClusterStore
 from provision.terminal import quantity
-from provision.threads import ThreadPool
 
 _LAST_BACKUP = "last-backup.json"
 _REPOSITORIES = "backup-repositories.json"
@@ -87,7 +89,8 @@ def _known_time(operation: Operation) -> int:
     store = operation.cluster.store
     last = LastBackup.read(store)
     times = [int(datetime.fromisoformat(last.time).timestamp()) if last else 0]
-    for output in _run_on_nodes(operation, f"cat {_ON_NODES}"):
+    view = operation.view
+    for output in _on_nodes(view, lambda node: view.run(node, "cat", _ON_NODES).stdout):
         identity, _, seconds = output.strip().partition(" ")
         if identity == store.read_identity() and seconds.isdecimal():
             times.append(int(seconds))
@@ -96,19 +99,20 @@ def _known_time(operation: Operation) -> int:
 
 def _send_time(operation: Operation, seconds: int) -> None:
     """Write the time with the cluster's ID, because a server can join another cluster later."""
-    script = f"cat > {_ON_NODES}.new; mv {_ON_NODES}.new {_ON_NODES}"
+    view = operation.view
     line = f"{operation.cluster.store.read_identity()} {seconds}\n"
-    if not _run_on_nodes(operation, f"mkdir -p /var/lib/provision; {script}", line):
+    if not _on_nodes(view, lambda n: view.call(n, write_record, _ON_NODES, line, action="write")):
         operation.progress(f"warning: cannot write {_ON_NODES} for monitoring on any node")
 
 
-def _run_on_nodes(operation: Operation, script: str, stdin: str = "") -> list[str]:
-    """Return the outputs of the nodes on which a script succeeds."""
+def _on_nodes(view: ClusterView, call: Callable[[Node], Any]) -> list[Any]:
+    """Return the results of the nodes on which a call succeeds."""
+    results = []
 
-    def run(node: Node) -> str | None:
+    def attempt(node: Node) -> list[Finding]:
         with suppress(ProvisionError):
-            return operation.run(node, script, stdin=stdin)
-        return None
+            results.append(call(node))
+        return []
 
-    with ThreadPool(16) as pool:
-        return [output for output in pool.map(run, operation.cluster.nodes) if output is not None]
+    view.for_each(view.nodes, attempt)
+    return results

@@ -18,16 +18,17 @@ from typing import IO, Any
 from provision import whole_file
 from provision.access.homes import on_node
 from provision.access.view import NoAnswer, Node
-from provision.agent import data
+from provision.agent import data, disks
 from provision.agent.data_extraction import extract
 from provision.agent.docker.images import content_of
 from provision.agent.engine_api import segment
 from provision.agent.survey.stored import is_of_the_host
+from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, saved_volumes
 from provision.cluster.data.saved_volumes import SavedVolumes, Source, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import pins
-from provision.cluster.swarm.state import data_root, stream
+from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -47,8 +48,6 @@ _RESERVE = 64 << 20
 # Unlike ``examine``, du has no time limit and skips the holes of files. It fails if a file
 # vanishes, but prints the total.
 _USAGE = 'for p; do for unit in -B1 --inodes; do du -s $unit "$p" | cut -f1 | head -1; done; done'
-_FREE = """for p; do p=/$p; until [ -e "${p:=/}" ]; do p=${p%/*}; done
-df -B1 --output=avail,target "$p" | tail -1; done"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +63,9 @@ class Cargo:
     volumes: Sequence[Mapping[str, Any]] = ()
     sources: Mapping[str, Source] = field(default_factory=dict)
     images: Mapping[str, str] = field(default_factory=dict)
+
+    def __bool__(self) -> bool:
+        return bool(self.volumes or self.sources or self.images)
 
 
 def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> Cargo:
@@ -84,11 +86,8 @@ def find_data(operation: Operation, node: Node, paths: Collection[str] = ()) -> 
     return Cargo(volumes, _sources(operation, node, volumes, folders))
 
 
-def measure(
-    operation: Operation, node: Node, images: Collection[str], cargo: Cargo | None = None
-) -> Cargo:
+def measure(operation: Operation, node: Node, images: Collection[str], cargo: Cargo) -> Cargo:
     """Add the images that a node has to its data. Raises UsageError if there is no room here."""
-    cargo = cargo or find_data(operation, node)
     engine, details = operation.view.engine(node, "read an image"), {}
     for image in sorted(images):
         with suppress(NoAnswer):  # The node lacks it.
@@ -123,20 +122,19 @@ def _sources(
     own = [real[name] for name in options if name in real and "device" not in options[name]]
     real = {s: path for s, path in real.items() if is_data(path) or data.innermost(path, own)}
     tops = sorted({p for p in real.values() if not data.innermost(p, set(real.values()) - {p})})
-    numbers = map(int, _shell(operation, node, _USAGE, *tops).split())
+    numbers = map(int, _run(operation, node, "sh", "-ec", _USAGE, "sh", *tops).split())
     # tar adds headers and padding to each file.
     sizes = {path: next(numbers) + 2048 * next(numbers) for path in tops}
     return {s: Source(path, sizes.pop(path, 0)) for s, path in real.items()}
 
 
 def is_replaced(operation: Operation, saved: SavedVolumes) -> bool:
-    """Return whether a node is known to have a new machine, and record that."""
+    """Return whether a node is known to have a new machine, and note that in ``saved``."""
     node = operation.cluster.node(saved.node)
     if not saved.has_new_machine and node.address:
-        script = '[ -e "$0" ] || echo new'
-        if operation.view.run(node, "sh", "-c", script, saved.mark).stdout.strip() == "new":
-            saved.has_new_machine = True
-            saved.write()
+        with suppress(NoAnswer):
+            marks = operation.view.call(node, data.existing, [saved.mark], action="find a file")
+            saved.has_new_machine = not marks
     return saved.has_new_machine
 
 
@@ -179,7 +177,7 @@ def _stop_writers(operation: Operation, node: Node, saved: SavedVolumes, names: 
         identities = [row["id"] for row in plain]
         saved.stopped = sorted({*saved.stopped, *identities})
         saved.write(keep=[IMAGES])
-        _shell(operation, node, 'docker stop -- "$@"', *identities)
+        _run(operation, node, "docker", "stop", "--", *identities)
         operation.progress(f"{node.name}: stopped {_names(plain)}")
     for _ in attempts(STOP_TIMEOUT):
         if not (writers := _writers(operation, node, names)):
@@ -218,6 +216,7 @@ def put_back(operation: Operation) -> None:
                 f"replace {node.name}` to continue it, or `provision bootstrap` to cancel it"
             )
             continue
+        saved.write()
         try:
             with convert_no_answer():
                 _unpack_all(operation, node, saved)
@@ -262,7 +261,7 @@ def _unpack_all(operation: Operation, node: Node, saved: SavedVolumes) -> None:
             )
     if IMAGES in saved.archives:
         with (saved.folder / IMAGES).open("rb") as file:
-            stream(operation, node, "docker load --quiet", stdin=file)
+            _run(operation, node, "docker", "load", "--quiet", stdin=file)
     for volume in saved.volumes:
         operation.view.engine(node, "create a volume").post("/volumes/create", volume)
     if not (names := saved.names):
@@ -299,7 +298,7 @@ def _unpack_format_1(operation: Operation, node: Node, saved: SavedVolumes) -> N
     for name, folder in (folders | {MARKS: volumes}).items():
         if name in saved.archives:
             with (saved.folder / name).open("rb") as file:
-                stream(operation, node, shlex.join(["sh", "-ec", script, folder]), stdin=file)
+                _run(operation, node, "sh", "-ec", script, folder, stdin=file)
 
 
 def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source]) -> None:
@@ -307,14 +306,13 @@ def _require_room(operation: Operation, node: Node, sources: Mapping[str, Source
     paths = [
         copies[s]["path"] if "tokens" in copies.get(s, ()) else sources[s].path for s in sources
     ]
-    lines = _shell(operation, node, _FREE, *paths).splitlines()
-    for source, line in zip(sources.values(), lines, strict=True):
-        free, disk = line.split(maxsplit=1)
+    rows = operation.view.call(node, disks.free_space, paths, action="measure its disks")
+    for source, (disk, free) in zip(sources.values(), rows, strict=True):
         needed[disk] += source.size
-        if needed[disk] + _RESERVE > int(free):
+        if needed[disk] + _RESERVE > free:
             raise MachineError(
                 f"it needs at least {_megabytes(needed[disk] + _RESERVE)} in {clean(disk)}, and "
-                f"{_megabytes(int(free))} are free on the new machine",
+                f"{_megabytes(free)} are free on the new machine",
                 hint="free space on its disk or enlarge it, and run the same command again",
             )
 
@@ -328,10 +326,10 @@ def _names(users: Sequence[Mapping[str, Any]]) -> str:
     return clean(", ".join(f"container {user['name']}" for user in users))
 
 
-def _shell(operation: Operation, node: Node, script: str, *arguments: str) -> str:
-    """Run a script without a time limit, because volumes can be large. Return its output."""
-    command = ["sh", "-ec", script, "sh", *arguments]
-    return stream(operation, node, shlex.join(command)).strip()
+def _run(operation: Operation, node: Node, *command: str, stdin: IO[bytes] | None = None) -> bytes:
+    """Run a program without a time limit, because volumes can be large. Return its output."""
+    remote = shlex.join(command)
+    return node_ssh.stream(operation.cluster, node.name, remote, root=True, stdin=stdin)
 
 
 def _digest(file: Path) -> str:

@@ -6,31 +6,24 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from provision.access.agent_nodes import PasswordRefused
-from provision.cluster import ownership, servers
-from provision.cluster.act.creation import on_each_machine, raise_failures
-from provision.cluster.act.steps import Reach, Step
-from provision.cluster.cluster import Cluster
+from provision.cluster.act.steps import Step
 from provision.cluster.connections.machine_lookup import ClusterMachine, by_cluster
-from provision.cluster.credentials import docker_tls
-from provision.cluster.credentials.grants import Grants
 from provision.cluster.data import saved_volumes
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.inventories.roles import refuse_succession
-from provision.cluster.nodes.removal import forget
-from provision.cluster.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.survey.changes import Effect
+from provision.cluster.nodes.machine_steps import IssueCertificates, Start
+from provision.cluster.nodes.observe import contents
+from provision.cluster.nodes.planning import plan_machine_removal, plan_stop
+from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.nodes.steps import Unpin
+from provision.cluster.operation import Operation
 from provision.cluster.survey.consent import Consent
-from provision.cluster.survey.effects import of_removal
-from provision.cluster.survey.look import look_at_machines
-from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import outage
-from provision.cluster.swarm.restart import configure, operation_on
+from provision.cluster.survey.restart import of_restart
+from provision.cluster.swarm.restart_steps import ConfigureEngines
 from provision.cluster.swarm.upgrade import upgrade_machines
-from provision.errors import MachineError, ProvisionError, UsageError
+from provision.errors import UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
-from provision.transport.pool import SessionPool
 
 
 def _change(
@@ -70,81 +63,20 @@ def start(
     """
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        power_on = partial(start_locked, names, execution.cluster, progress, subscribers)
-        return [
-            *(_stopping(execution, names, kill=False) if stop_first else ()),
-            Step(f"start {', '.join(names)}", power_on, repairs=True),
-            Step("unpin the services that run with their data again", partial(unpin, execution)),
-        ]
+        stopping = _stopping(execution, names, kill=False) if stop_first else []
+        return stopping + execution.bind([Start(names), Unpin()])
 
-    def unpin(execution: Execution) -> None:
-        with operation_on(execution.cluster, progress, subscribers) as operation:
-            outage.end(operation, SETTLE_TIMEOUT)
-
-    _change(machines, plan, progress=progress)
-
-
-def start_locked(
-    names: Sequence[str], cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
-) -> None:
-    """Start machines of a cluster that the caller has locked. See ``start``."""
-
-    def power_on(name: str) -> None:
-        cluster.start_machine(name)
-        progress(name, f"running at {cluster.endpoints[name].address}")
-
-    failures = on_each_machine(names, power_on)
-    cluster.save()
-    for grant in Grants(cluster.store).all():
-        if grant.revoked:
-            progress(
-                ", ".join(names),
-                f"warning: {grant.name} may still have access; run `provision cluster revoke "
-                f"{grant.name}` again",
-            )
-    issued = docker_tls.ensure(cluster).servers
-    raise_failures(failures, "could not be started")
-    renewed = [name for name in names if name in issued]
-    if renewed:
-        progress(", ".join(renewed), "new certificate: the address or the expiry date has changed")
-        with operation_on(cluster, progress, subscribers) as operation:
-            configure(operation, "tls", renewed)
+    _change(machines, plan, progress=progress, subscribers=subscribers)
 
 
 def stop(machines: Sequence[ClusterMachine], *, kill: bool = False, progress: Progress) -> None:
-    """Stop machines. Those of the same cluster stop at the same time.
-
-    Parameters:
-        kill: switch the machines off without a shutdown.
-
-    Raises:
-        MachineError: some machines did not stop. The others are stopped.
-    """
+    """Stop machines, with ``kill`` without a shutdown. Raises MachineError."""
     _change(machines, partial(_stopping, kill=kill), progress=progress)
 
 
-def protection(execution: Execution, names: Sequence[str]) -> Step:
-    """Return the step that precedes every stop of machines."""
-    operation = Operation(execution.cluster, execution.sessions, partial(execution.progress, ""))
-    pin = partial(outage.begin, operation, execution.survey, names)
-    return Step("pin services without a home to their data", pin, reach=Reach.MACHINES)
-
-
 def _stopping(execution: Execution, names: list[str], *, kill: bool) -> list[Step]:
-    def power_off(name: str) -> None:
-        execution.cluster.driver.stop(execution.cluster.spec, name, kill=kill)
-        execution.progress(name, "killed" if kill else "stopped")
-
-    def stop_all() -> None:
-        execution.sessions.close()
-        raise_failures(on_each_machine(names, power_off), "could not be stopped")
-
-    effects = [*outage.waiting(execution.survey, names), *outage.losses(execution.survey, names)]
-    description = f"{'kill' if kill else 'stop'} {', '.join(names)}"
-    return [
-        protection(execution, names),
-        Step(description, stop_all, effects, terminal_only=True, reach=Reach.MACHINES),
-    ]
+    snapshot = Snapshot(execution.cluster.declaration, execution.survey)
+    return execution.bind(plan_stop(snapshot, names, kill=kill), terminal_only=True)
 
 
 def remove(machine: ClusterMachine, *, force: bool = False, progress: Progress) -> None:
@@ -172,70 +104,17 @@ def remove_all(
     question = f"Remove {everyone}{' and all data on them' if is_destroyed else ''}?"
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        def remove_each() -> None:
-            for name in names:
-                _remove(execution.cluster, name, force=force, progress=progress)
+        cluster = execution.cluster
+        refuse_succession(cluster.store, cluster.declaration, names)
+        survey = contents(cluster, execution.sessions, names, force=force)
+        saved = saved_volumes.of_removal(cluster.store, names)
+        snapshot = Snapshot(cluster.declaration, survey, saved=saved)
+        return execution.bind(plan_machine_removal(snapshot, names, force=force), question)
 
-        effects = _plan_removal(execution.cluster, names, force=force)
-        effects += [Effect("delete", "machine", name) for name in names]
-        return [
-            Step(
-                f"remove {', '.join(names)}",
-                remove_each,
-                effects,
-                question=question,
-                reach=Reach.MACHINES,
-            )
-        ]
-
-    _change(machines, plan, consent=consent)
-
-
-def _plan_removal(cluster: Cluster, names: Sequence[str], *, force: bool) -> list[Effect]:
-    refuse_succession(cluster.store, cluster.declaration, names)
-    try:
-        with SessionPool() as sessions:
-            survey = look_at_machines(cluster, sessions, parts=["engine"], disks=names)
-    except (MachineError, PasswordRefused) as error:  # such as a broken driver
-        if not force:
-            raise
-        survey = Survey(silent=dict.fromkeys(names, error.message))
-    for name in names if len(cluster.declaration.nodes) > 1 and not force else ():
-        if name in survey.nodes and survey.nodes[name].swarm.get("LocalNodeState") == "active":
-            raise UsageError(
-                f"{name} is an active member of a swarm",
-                hint=f"run `provision node remove {name}` to remove it from the swarm as well, "
-                "or `provision machine rm -f` to remove only the machine",
-            )
-    destroyed = [name for name in names if name not in servers.names(cluster)]
-    return of_removal(survey, destroyed, force=force) + saved_volumes.of_removal(
-        cluster.store, names
-    )
-
-
-def _remove(cluster: Cluster, name: str, *, force: bool, progress: Progress) -> None:
-    ownership.release_server(cluster, name, progress)
-    try:
-        cluster.driver.destroy(cluster.spec, name)
-    except ProvisionError as error:
-        if not force:
-            raise
-        progress(name, f"removed from the cluster, but not destroyed: {error}")
-    del cluster.endpoints[name]
-    forget(cluster, name)
-    declared = cluster.declaration.node(name)
-    is_named = declared.is_server or not declared.is_numbered
-    if len(cluster.declaration.nodes) == 1 and is_named:
-        cluster.driver.cleanup(cluster.spec)
-        cluster.store.remove()
-        progress(name, "removed")
-        return
-    if is_named:
-        cluster.declaration = cluster.declaration.without(name)
-    cluster.save()
-    progress(name, "removed")
-    if not is_named:
-        progress(name, "the node is still declared; run `provision up` to create it again")
+    _change(machines, plan, consent=consent, progress=progress)
+    for machine in machines:
+        if not machine.cluster.store.state_file.exists():  # Its cluster has gone with it.
+            progress(machine.name, "removed")
 
 
 def regenerate(
@@ -256,27 +135,13 @@ def regenerate(
         MachineError: a certificate could not be installed.
     """
 
-    def issue(execution: Execution, names: list[str]) -> None:
-        issued = docker_tls.ensure(execution.cluster, renew=names, renew_client=client)
-        for name in issued.servers:
-            progress(name, "new certificate")
-        if issued.client:
-            progress("", f"cluster {execution.cluster.name}: new client certificate")
-        configure(execution.operation(Operation), "tls", issued.servers)
-
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        affected = execution.cluster.endpoints if client else names
-        text = f"certificates and restart Docker on {', '.join(affected)}"
-        return [
-            Step(
-                f"replace {text}",
-                partial(issue, execution, names),
-                question=f"Replace {text}?",
-                repairs=True,
-            )
-        ]
+        names = list(execution.cluster.endpoints) if client else names
+        issue = IssueCertificates(names, client, expected=of_restart(execution.survey, names))
+        question = f"Replace certificates and restart Docker on {', '.join(names)}?"
+        return execution.bind([issue], question)
 
-    consent = consent or Consent(yes=True)
+    consent = consent or Consent(yes=True, delete_volumes=True)
     _change(machines, plan, consent=consent, progress=progress, subscribers=subscribers)
 
 
@@ -310,14 +175,7 @@ def provision(
     """Install and configure Docker as declared. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        run = partial(configure, execution.operation(Operation), "docker", names)
-        return [
-            Step("issue missing certificates", partial(docker_tls.ensure, execution.cluster)),
-            Step(
-                f"configure Docker on {', '.join(names)}, and restart it if needed",
-                run,
-                repairs=True,
-            ),
-        ]
+        configure = ConfigureEngines("docker", names, of_restart(execution.survey, names))
+        return execution.bind([IssueCertificates(), configure], terminal_only=True)
 
     _change(machines, plan, progress=progress, subscribers=subscribers)

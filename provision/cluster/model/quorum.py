@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from provision.errors import UsageError
@@ -77,6 +77,14 @@ class Quorum:
                 f"refused to {doing}: {self.cost(after)}",
                 hint="run `provision node promote` for another node first, or use --force",
             )
+
+
+def require_without(quorums: Iterable[Quorum], node: str, verb: str, *, force: bool) -> list[str]:
+    """Return what the loss of a node costs its groups. Raises UsageError as ``require`` does."""
+    affected = [quorum for quorum in quorums if node in quorum.members]
+    for quorum in affected:
+        quorum.require(quorum.without(node), force=force, doing=f"{verb} {node}")
+    return [quorum.cost(quorum.without(node)) for quorum in affected]
 
 
 def _format_failures(number: int) -> str:

@@ -1,4 +1,5 @@
 """Manage cluster nodes: list them, change their roles, and remove them.
 
-Each change applies to the swarm, to Consul and to the machine.
+``observe`` reads a ``snapshot``, from which ``planning`` makes ``steps`` for the swarm and Consul,
+and ``machine_steps``.
 """

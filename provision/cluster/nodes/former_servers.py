@@ -16,7 +16,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.operation import data_directory
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
-from provision.cluster.survey.effects import volume_effect, volumes_on
+from provision.cluster.survey.effects import of_ended_tasks, volume_effect, volumes_on
 from provision.cluster.survey.model import NodeSurvey, Survey
 from provision.errors import ProvisionError
 from provision.machines.driver import ENGINE_PORT, Progress
@@ -96,8 +96,10 @@ class Departure:
         if names := ", ".join(node.name for node in nodes if self._keeps_consul(node)):
             yield Effect("keep", "Consul's", "data", names, reason)
         for node in nodes:
+            lost = [] if self._stays_in_swarm(node) else of_ended_tasks(self.survey, node.name)
+            yield from lost
             for volume in volumes_on(self.survey, node.name):
-                if volume.is_used:
+                if volume.is_used and volume.name not in [effect.name for effect in lost]:
                     yield volume_effect("keep", volume)
         for name in self.servers:
             if name in self.survey.silent:

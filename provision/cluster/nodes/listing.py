@@ -11,7 +11,7 @@ from pathlib import Path
 from provision.access.swarm import Member, active, answering_manager, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.cluster import Cluster
-from provision.cluster.drills.leaders import consul_leader
+from provision.cluster.leaders import consul_leader
 from provision.cluster.operation import Operation
 from provision.errors import ProvisionError
 from provision.report.record import NodeRecord

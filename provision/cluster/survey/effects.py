@@ -1,11 +1,14 @@
-"""Name the volumes, containers and services that the removal of nodes affects."""
+"""Name the volumes, containers and services that are affected if nodes drain, stop or go."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from posixpath import normpath
 
 from provision.agent.survey.stored import METRICS, may_hold_data
+from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
@@ -14,30 +17,93 @@ from provision.terminal import clean
 _ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 
 
+@dataclass(frozen=True, slots=True)
+class Disposal:
+    """What nodes give up. A plan and each later look derive their deletions from it.
+
+    Parameters:
+        kept: the nodes whose disks stay, such as adopted servers. They lose only their tasks.
+        force: accept that nobody knows what a node holds. Data that is known to be there still
+            counts as a loss.
+        copied: the volumes and folders that the plan copies elsewhere.
+        stopped: the kinds and names of the users that it stops for this. Others outdate the copy.
+    """
+
+    nodes: Collection[str]
+    kept: Collection[str] = ()
+    force: bool = False
+    copied: Collection[str] = ()
+    stopped: Collection[tuple[str, str]] = ()
+
+    def effects(self, survey: Survey) -> list[Effect]:
+        effects = []
+        for name in self.nodes:
+            volumes = [v for v in volumes_on(survey, name) if not self._has_copy(v)]
+            if name in self.kept:
+                effects += of_ended_tasks(survey, name) + [
+                    volume_effect("keep", volume, "the service cannot reach it from other nodes")
+                    for volume in volumes
+                    if volume.services and not is_anonymous(volume)
+                ]
+            else:
+                effects += _destruction(survey, name, volumes, force=self.force)
+        return effects
+
+    def _has_copy(self, volume: Volume) -> bool:
+        users = {("service", name) for name in volume.services}
+        users |= {("container", name) for name in volume.containers}
+        return normpath(volume.name) in self.copied and users.issubset(self.stopped)
+
+
 def of_removal(
     survey: Survey, nodes: Collection[str], *, kept: Collection[str] = (), force: bool = False
 ) -> list[Effect]:
-    """Return the effects of removing nodes from the cluster.
+    """Return the effects of removing nodes from the cluster. ``Disposal`` has the parameters."""
+    evictions = [effect for name in nodes for effect in of_eviction(survey, name, nodes)]
+    return evictions + Disposal(nodes, kept, force).effects(survey)
 
-    Parameters:
-        kept: the nodes whose machines stay, such as adopted servers. The others are destroyed.
-        force: accept that nobody knows what a node holds. Data that is known to be there still
-            counts as a loss.
-    """
-    effects: list[Effect] = []
-    for name in nodes:
-        for service in survey.services:
-            if name in service.running_on:
-                effects.append(_departure(survey, service, name, nodes))
-        if name in kept:
-            effects += [
-                volume_effect("keep", volume, "the service cannot reach it from other nodes")
-                for volume in volumes_on(survey, name)
-                if volume.services
-            ]
-        else:
-            effects += _destruction(survey, name, force=force)
-    return effects
+
+def of_eviction(survey: Survey, name: str, leaving: Collection[str]) -> list[Effect]:
+    """Return what happens to the services on a node if none of ``leaving`` runs tasks any more."""
+    return [_departure(survey, s, name, leaving) for s in survey.services if name in s.running_on]
+
+
+def violating(survey: Survey, identities: Collection[str], **spec: object) -> set[str]:
+    """Return the services whose constraints a node would not meet with other fields in its Spec."""
+    return {
+        service.name
+        for row in (survey.manager.schedule.nodes if survey.manager else ())
+        if row["ID"] in identities
+        for service in survey.services
+        if not all(meets({**row, "Spec": row["Spec"] | spec}, c) for c in service.constraints)
+    }
+
+
+def of_ended_tasks(
+    survey: Survey, name: str, services: Collection[str] | None = None
+) -> list[Effect]:
+    """Return the anonymous volumes with files that are lost with a node's tasks, or with some."""
+    mounted = {
+        volume
+        for task in (survey.nodes[name].containers if name in survey.nodes else ())
+        if task.service and task.is_running and (services is None or task.service in services)
+        for volume in task.volumes
+    }
+    return [
+        volume_effect("delete", volume, "the next task gets a new one")
+        for volume in volumes_on(survey, name)
+        if volume.name in mounted and is_anonymous(volume) and not volume.is_empty
+    ]
+
+
+def of_power_off(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
+    """Yield the plain containers that stop, and what Docker does not keep until the next start."""
+    for name in filter(survey.nodes.__contains__, names):
+        for container in survey.nodes[name].containers:
+            if container.is_running and not container.service:
+                verb = "delete" if container.is_temporary else "stop"
+                yield Effect(verb, "container", container.name, name)
+        yield from of_temporary_containers(survey, name) + of_ended_tasks(survey, name)
 
 
 def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
@@ -124,12 +190,13 @@ def refuse_stranded(survey: Survey, nodes: Collection[str]) -> None:
 
 
 def _departure(survey: Survey, service: Service, name: str, leaving: Collection[str]) -> Effect:
+    data = [volume.name for volume in volumes_on(survey, name) if service.name in volume.services]
     if service.has_home:
-        details = "it waits for its data; `provision node drain --move-data` moves both"
+        place = f" in {', '.join(data)}" if data else ""
+        details = f"it waits for its data{place}; `provision node drain --move-data` moves both"
         return Effect("stop", "service", service.name, name, details)
     if not _can_move(survey, service, leaving):
         return Effect("stop", "service", service.name, name)
-    data = [volume.name for volume in volumes_on(survey, name) if service.name in volume.services]
     details = f"without the data in {', '.join(data)}" if data else ""
     return Effect("move", "service", service.name, name, details)
 
@@ -139,7 +206,9 @@ def _can_move(survey: Survey, service: Service, leaving: Collection[str]) -> boo
     return service.mode == "Replicated" and not (service.allowed_on & available).issubset(leaving)
 
 
-def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
+def _destruction(
+    survey: Survey, name: str, volumes: Collection[Volume], *, force: bool
+) -> Iterator[Effect]:
     node = survey.contents(name)
     for container in node.containers if node else ():
         if not container.service:
@@ -148,7 +217,7 @@ def _destruction(survey: Survey, name: str, *, force: bool) -> Iterator[Effect]:
         yield Effect("delete", "folder", METRICS, name, "the metrics that Prometheus has stored")
     # Without a manager, a volume that looks unused may belong to a service.
     is_uncertain = node is not None and node.is_in_swarm and survey.manager is None
-    for volume in volumes_on(survey, name):
+    for volume in volumes:
         if is_uncertain and not volume.is_used:
             details = "no manager can tell whether a service uses it"
             yield Effect("delete", "volume", volume.name, name, details, loses_data=not force)

@@ -1,16 +1,16 @@
-"""Remove a node from the swarm: move its tasks, demote it, let it leave, and delete its entry."""
+"""Remove a node from the swarm: demote it, let it leave, and delete its entry."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import hold
-from provision.cluster.swarm.placement import DRAIN_TIMEOUT, drain
-from provision.errors import MachineError, UsageError
+from provision.errors import MachineError
 from provision.waiting import attempts
 
 RETRY_TIMEOUT = 90.0
@@ -33,34 +33,15 @@ def quorum(swarm_members: Sequence[Member]) -> Quorum:
     )
 
 
-def leave(
-    operation: Operation, node: Node, *, is_reachable: bool, wait: float = DRAIN_TIMEOUT
-) -> None:
-    """Remove a node from the swarm. This does nothing if the node is not a member.
-
-    Parameters:
-        is_reachable: whether the node itself answers.
-        wait: seconds to wait until its tasks run on other nodes.
-
-    Raises:
-        UsageError: the node is in another swarm.
-        MachineError: a step failed. Run the same command again to continue.
-    """
+def leave(operation: Operation, node: Node, *, is_reachable: bool) -> None:
+    """Remove a node from the swarm, if it is a member. Raises MachineError, and can be repeated."""
     view = operation.view
     state, identity = _membership(view, node) if is_reachable else ("", "")
     manager = answering_manager(view, exclude=node)
-    swarm_members = members(view, manager)
     # Only the ID finds a node whose host name has changed since it was recorded.
-    entries = [m for m in swarm_members if m.name == node.name or m.id == identity]
-    if identity and identity not in [member.id for member in swarm_members]:
-        raise UsageError(
-            f"{node.name} is not in the same swarm as {manager.name}",
-            hint=f"run `docker swarm leave` on {node.name} if it should leave that swarm",
-        )
+    entries = [m for m in members(view, manager) if m.name == node.name or m.id == identity]
     for entry in entries:
         hold.release(operation, manager, entry.id)
-        if is_reachable and entry.state == "ready":
-            drain(operation, node, manager, entry.id, wait)
         demote(operation, manager, entry)
     if state not in ("inactive", ""):
         # A locked node cannot read its role and leaves only with force. This is safe: the node is
@@ -69,7 +50,8 @@ def leave(
         args = {"state": "absent", "force": state == "locked", "cluster_id": swarm_id}
         _retry(lambda: operation.module(node, "docker_swarm", args))
     for entry in entries:
-        _remove_entry(operation, manager, entry, force=not is_reachable)
+        args = {"state": "remove", "node_id": entry.id, "force": not is_reachable}
+        _retry(partial(operation.module, manager, "docker_swarm", args))
     if entries or state not in ("inactive", ""):
         operation.progress(f"{node.name}: left the swarm")
 
@@ -80,11 +62,6 @@ def demote(operation: Operation, manager: Node, entry: Member) -> None:
         args = {"hostname": entry.id, "role": "worker"}
         _retry(lambda: operation.module(manager, "docker_node", args))
         operation.progress(f"{entry.name}: demoted to worker")
-
-
-def _remove_entry(operation: Operation, manager: Node, entry: Member, *, force: bool) -> None:
-    args = {"state": "remove", "node_id": entry.id, "force": force}
-    _retry(lambda: operation.module(manager, "docker_swarm", args))
 
 
 def _membership(view: ClusterView, node: Node) -> tuple[str, str]:

@@ -1,21 +1,18 @@
-"""Decide which nodes run tasks: their availability (drain, pause, active) and their labels."""
+"""Change the availability of nodes, and wait for the tasks that leave them."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from provision.access.homes import Homes
-from provision.access.swarm import active, answering_manager, member, members, tasks
+from provision.access.swarm import active, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.cluster.operation import Operation
-from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, fates
 from provision.cluster.survey.tasks import Task
-from provision.cluster.swarm import returning
 from provision.errors import MachineError
 from provision.terminal import clean, quantity
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
@@ -73,36 +70,13 @@ def look_at(operation: Operation, names: Collection[str]) -> Survey:
     return look(operation.cluster, operation.sessions, parts=["engine"], skip=skip)
 
 
-def set_availability(
-    operation: Operation, node: Node, availability: str, *, wait: float | None = DRAIN_TIMEOUT
-) -> None:
-    """Set a node's availability and save it in the cluster's declaration.
-
-    Parameters:
-        wait: the same as for ``drain``. None does not wait.
-
-    Raises:
-        MachineError: the tasks do not run on other nodes in time. The node stays drained.
-    """
-    manager = answering_manager(operation.view)
-    identity = member(operation.view, manager, node.name).id
-    cluster = operation.cluster
-    cluster.declaration = cluster.declaration.with_availability(node.name, availability)
-    cluster.save()
-    if availability == "drain":
-        drain(operation, node, manager, identity, wait)
-    else:
-        if availability == "active":  # Its unused volumes may have been pruned meanwhile.
-            returning.label_homes(operation)
-        _apply_availability(operation, manager, node, identity, availability)
-
-
 def drain(
     operation: Operation,
     node: Node,
     manager: Node,
     identity: str,
     wait: float | None = DRAIN_TIMEOUT,
+    staying: Collection[str] = (),
 ) -> None:
     """Drain a node, name the tasks that leave data behind, and wait until tasks run elsewhere.
 
@@ -110,18 +84,19 @@ def drain(
         manager: the manager that gets the request.
         identity: the node's ID in the swarm.
         wait: seconds to wait until the tasks run on other nodes. None does not wait.
+        staying: the services that wait until the node is back.
 
     Raises:
         MachineError: the tasks do not run on other nodes in time, or cannot run there. The node
             stays drained.
     """
     survey = look_at(operation, [node.name, manager.name])
-    plan = fates(survey, node.name, identity)
+    plan = [f for f in fates(survey, node.name, identity) if f.task.service not in staying]
     for fate in plan:
         if fate.data and not (fate.task.is_global or fate.task.has_home):
             line = f"{Slot.of(fate.task)} leaves its data behind: {', '.join(fate.data)}"
             operation.progress(f"warning: {node.name}: {clean(line)}")
-    _apply_availability(operation, manager, node, identity, "drain")
+    apply_availability(operation, manager, node, identity, "drain")
     if wait is None:
         return
     slots = [Slot.of(fate.task) for fate in plan if _is_replaced(fate)]
@@ -138,22 +113,7 @@ def _is_replaced(fate: Fate) -> bool:
     return fate.task.mode == "Replicated" and fate.verb != "stop" and not waits_only_for_data
 
 
-def of_drain(operation: Operation, node: Node) -> list[Effect]:
-    """Return the services that are down while a node is drained."""
-    return [
-        Effect(
-            "stop",
-            "service",
-            home.service,
-            node.name,
-            f"it waits for its data in {', '.join(home.data)}; --move-data moves both",
-        )
-        for home in Homes.read(operation.view).in_use()
-        if home.node == node.name
-    ]
-
-
-def _apply_availability(
+def apply_availability(
     operation: Operation, manager: Node, node: Node, identity: str, availability: str
 ) -> None:
     # Without its labels, an interrupted restart no longer changes the node's availability.
@@ -259,28 +219,3 @@ def latest_error(history: Sequence[Mapping[str, Any]]) -> str:
     """Return the last error among a slot's tasks, or ""."""
     errors = [task["Status"]["Err"] for task in history if task["Status"].get("Err")]
     return clean(str(errors[-1])) if errors else ""
-
-
-def change_labels(
-    operation: Operation, node: Node, new: Mapping[str, str], removed: Collection[str]
-) -> None:
-    """Set and remove labels of a node, and save its labels in the cluster's declaration.
-
-    Parameters:
-        new: the labels to set.
-        removed: the names of the labels to remove.
-
-    Raises:
-        UsageError: the node is not in the swarm.
-    """
-    manager = answering_manager(operation.view)
-    identity = member(operation.view, manager, node.name).id
-    cluster = operation.cluster
-    present_labels = cluster.declaration.node(node.name).labels
-    kept_labels = {key: text for key, text in present_labels.items() if key not in removed}
-    cluster.declaration = cluster.declaration.with_labels(node.name, {**kept_labels, **new})
-    cluster.save()
-    args = {"hostname": identity, "labels": dict(new), "labels_to_remove": list(removed)}
-    labels = operation.module(manager, "docker_node", args)["node"]["Spec"].get("Labels") or {}
-    text = ", ".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    operation.progress(f"{node.name}: {text or 'no labels'}")

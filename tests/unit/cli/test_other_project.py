@@ -110,7 +110,6 @@ def test_folders_form_projects(
     "command",
     [
         "down --yes",
-        "node remove 1 --yes --force",
         "node replace 1 --yes",
         "machine rm -f swarm-node-1",
         "machine rm -y 1",

@@ -16,7 +16,6 @@ from provision.cluster.commands.bootstrap import bootstrap
 from provision.cluster.connections.machine_lookup import all_machines, find
 from provision.cluster.machine import lifecycle
 from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
-from provision.cluster.nodes.removal import remove
 from provision.cluster.operation import Operation
 from provision.cluster.planning.plan import compare
 from provision.cluster.up import UpContext, create_machines
@@ -31,6 +30,7 @@ from provision.machines.driver import (
 )
 from provision.machines.filelock import file_lock
 from provision.machines.static import StaticDriver
+from provision.old_names.nodes import remove
 from provision.report.command_output import CommandOutput
 from provision.transport.pool import SessionPool
 from tests.unit.cluster.static_cluster import static_cluster

@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
-from provision.cluster.commands.replace import plan
+from provision.cluster.commands.replace import SaveData
+from provision.cluster.data.volume_copy import Cargo
+from provision.cluster.model.shape import Shape
+from provision.cluster.nodes.planning import plan_replacement
+from provision.cluster.nodes.snapshot import Snapshot
 from tests.unit.cluster.survey.test_removal_effects import container, service, survey
+
+
+def plan(nodes, name, carried, *, force):
+    snapshot = Snapshot(Shape(2, 1).declaration("lab"), nodes)
+    steps = plan_replacement(snapshot, name, carried, SaveData(name, Cargo()), force=force, wait=1)
+    return [effect for step in steps for effect in step.effects()]
 
 
 def test_a_carried_volume_is_no_loss_and_its_service_does_not_move() -> None:
     effects = plan(survey([service()], [container()]), "n2", {"data"}, force=False)
     assert [(effect.verb, effect.kind, effect.name) for effect in effects] == [
-        ("keep", "volume", "data"),
         ("restart", "service", "db"),
+        ("keep", "volume", "data"),
         ("delete", "container", "c"),
+        ("replace", "machine", "n2"),
     ]
     assert not any(effect.loses_data for effect in effects)
 

@@ -7,9 +7,9 @@ import pytest
 from provision.access.homes import constraints
 from provision.cluster.commands.replace import replace
 from provision.cluster.model.quorum import Quorum
-from provision.cluster.nodes import removal
 from provision.cluster.operation import Operation
 from provision.errors import UsageError
+from provision.old_names.nodes import remove
 from provision.report.command_output import CommandOutput
 from tests.unit.safeguards.lab import DB
 from tests.unit.safeguards.swarm import refusal
@@ -170,7 +170,7 @@ def test_programs_lose_no_data_unless_they_approve_it(shop):
             Operation.open(shop.store.root, "lab", progress=print) as operation,
             pytest.raises(UsageError, match="volume data"),
         ):
-            removal.remove(operation, operation.cluster.node("2"))
+            remove(operation, operation.cluster.node("2"))
         losses = []
         with pytest.raises(UsageError, match="volume data"):
             replace(
@@ -216,3 +216,22 @@ def test_a_cluster_with_fewer_managers_keeps_its_machines(unformed):
     unformed.form(managers=3)
     unformed.run("up --managers 1 --yes")
     assert [m.entry["Role"] for m in unformed.machines.values()] == ["manager", "worker", "worker"]
+
+
+def test_a_manager_stays_if_another_one_fails_during_its_drain(unformed):
+    unformed.form(managers=3)
+    with unformed.at("docker_node .*'drain'", lambda: unformed[3].power(on=False)):
+        assert "no quorum" in unformed.run("node remove 2 --yes --force", 2)
+    assert unformed[2].entry["Role"] == "manager"
+
+
+def test_tasks_do_not_move_to_a_node_that_leaves_next(lab):
+    lab.create_service("web")
+    lab.run("up --nodes 1 --yes")
+    assert (lab.place("web"), lab.starts) == (1, ["web", "web"])
+
+
+def test_the_last_node_stays_even_without_a_swarm(unformed):
+    unformed.form(nodes=1)
+    unformed[1].leave()
+    unformed.refuse("node remove 1 --yes", "is the last node")

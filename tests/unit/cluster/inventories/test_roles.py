@@ -10,7 +10,8 @@ import pytest
 from provision.cluster.inventories import roles
 from provision.cluster.model.declaration import DeclaredNode
 from provision.cluster.model.request import ClusterRequest
-from provision.cluster.nodes.roles import demote
+from provision.cluster.nodes.commands import membership_plan
+from provision.cluster.nodes.planning import Request
 from provision.cluster.planning import inventory_plan
 from provision.cluster.survey import swarm
 from provision.errors import UsageError
@@ -142,7 +143,7 @@ def test_a_declared_manager_is_not_demoted(project: Project) -> None:
     cluster = project.up("hosts.ini")
     operation: Any = SimpleNamespace(cluster=cluster)
     with pytest.raises(UsageError, match="c cannot become a worker"):
-        demote(operation, cluster.node("c"), force=True)
+        membership_plan(operation, Request(demoted=["c"], force_cost=True))
     project.write("hosts.ini", "[swarm_workers]\nb\nc\n[swarm_managers]\na\n")
     roles.refuse_demotion(project.open().store, cluster.declaration.node("c"))
 

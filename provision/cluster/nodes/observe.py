@@ -1,0 +1,75 @@
+"""Read what the planners need to know about nodes. This changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from provision.access.agent_nodes import PasswordRefused
+from provision.access.swarm import answering_manager, member, members
+from provision.cluster.cluster import Cluster
+from provision.cluster.consul import departure as consul_departure
+from provision.cluster.data import saved_volumes
+from provision.cluster.nodes.snapshot import ClusterState, Snapshot
+from provision.cluster.operation import Operation
+from provision.cluster.survey.look import look_at_machines
+from provision.cluster.survey.model import Survey
+from provision.cluster.swarm import departure as swarm_departure
+from provision.cluster.swarm.placement import look_at
+from provision.errors import MachineError
+from provision.machines.driver import MachineState
+from provision.transport.session import Sessions
+
+
+def observe(operation: Operation, names: Collection[str]) -> Snapshot:
+    """Return both quorums, and what some nodes hold. The errors are those of ``cluster_state``."""
+    cluster, view, state = operation.cluster, operation.view, cluster_state(operation)
+    machines = [m for m in cluster.driver.machines(cluster.spec) if m.name in cluster.endpoints]
+    existing = {machine.name for machine in machines if machine.name in names}
+    findings = view.for_each([n for n in view.nodes if n.name in existing], view.check_connection)
+    off = (MachineState.STOPPED, MachineState.ABSENT)
+    return Snapshot(
+        cluster.declaration,
+        look_at_machines(cluster, operation.sessions, parts=["engine"], disks=names),
+        state,
+        {name: "its machine does not exist" for name in names if name not in existing}
+        | {finding.node: finding.reason for finding in findings},
+        {machine.name: machine.state for machine in machines if machine.state not in off},
+        saved_volumes.of_removal(cluster.store, names),
+    )
+
+
+def observe_member(operation: Operation, name: str) -> Snapshot:
+    """Return one node of the swarm, whatever Consul's state. Raises UsageError if it is none."""
+    manager = answering_manager(operation.view)
+    state = ClusterState([member(operation.view, manager, name)], None)
+    return Snapshot(operation.cluster.declaration, look_at(operation, [name, manager.name]), state)
+
+
+def contents(
+    cluster: Cluster, sessions: Sessions, names: Collection[str], *, force: bool
+) -> Survey:
+    """Return what some nodes hold now. With ``force``, a broken driver makes that unknown."""
+    try:
+        return look_at_machines(cluster, sessions, parts=["engine"], disks=names)
+    except (MachineError, PasswordRefused) as error:
+        if not force:
+            raise
+        return Survey(silent=dict.fromkeys(names, error.message))
+
+
+def cluster_state(operation: Operation) -> ClusterState:
+    """Return the current state of the swarm and of Consul.
+
+    Raises:
+        NoAnswer: a swarm exists, but no manager answers.
+        MachineError: no manager can be reached, or Consul runs but has no leader.
+    """
+    view = operation.view
+    swarm_exists = swarm_departure.swarm_exists(view)
+    if not swarm_exists and len(view.nodes) > 1 and all(map(view.check_connection, view.managers)):
+        raise MachineError(
+            "no manager answers, so it is unknown whether the swarm and Consul keep their quorum",
+            hint="run `provision up` to start the machines",
+        )
+    swarm_members = members(view, answering_manager(view)) if swarm_exists else None
+    return ClusterState(swarm_members, consul_departure.quorum(view))

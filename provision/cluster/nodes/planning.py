@@ -1,0 +1,327 @@
+"""Plan changes of nodes and machines. These functions reach no node, and raise all refusals."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from posixpath import normpath
+
+from provision.cluster.act.steps import Action
+from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
+from provision.cluster.model.declaration import Declaration
+from provision.cluster.model.quorum import Quorum, require_without
+from provision.cluster.nodes import steps
+from provision.cluster.nodes.machine_steps import Destroy, Forget, Release, RemoveCluster, Stop
+from provision.cluster.nodes.snapshot import Snapshot
+from provision.cluster.operation import Operation
+from provision.cluster.survey import effects
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
+from provision.cluster.survey.model import Survey
+from provision.cluster.survey.restart import fates, services_with_data
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT
+from provision.errors import MachineError, UsageError
+
+Plan = list[Action[Operation]]
+
+CANCEL_HINT = (
+    "the node still has its data, but may be drained; run the same command again, or `provision "
+    "bootstrap` to cancel the replacement"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """New roles and removals. Managers are also Consul servers, so both quorums change together.
+
+    Parameters:
+        force: remove nodes even if they do not answer.
+        force_cost: continue even if the cluster loses its fault tolerance.
+        wait: seconds to wait until the tasks of a node run on other nodes.
+        moves: the effects of the moves of data that precede the plan.
+    """
+
+    promoted: Sequence[str] = ()
+    demoted: Sequence[str] = ()
+    removed: Sequence[str] = ()
+    force: bool = False
+    force_cost: bool = False
+    wait: float = DRAIN_TIMEOUT
+    moves: Sequence[Effect] = ()
+
+
+def plan_availability(
+    snapshot: Snapshot, name: str, value: str, wait: float | None, moves: Sequence[Effect] = ()
+) -> Plan:
+    """Drain, pause or activate a node."""
+    identity = snapshot.entries(name)[0].id
+    declaration = snapshot.declaration.with_availability(name, value)
+    declare = steps.Declare(f"the availability of {name}", declaration)
+    if value != "drain":
+        return [declare, (steps.Pause if value == "pause" else steps.Activate)(name, identity)]
+    expected = _evictions(snapshot, name, [name], moves) + of_ended_tasks(snapshot.survey, name)
+    return [declare, steps.Drain(name, identity, wait, expected=expected)]
+
+
+def plan_labels(
+    snapshot: Snapshot, name: str, new: Mapping[str, str], removed: Collection[str]
+) -> Plan:
+    """Set and remove labels of a node."""
+
+    def changed(labels: Mapping[str, str]) -> dict[str, str]:
+        return {key: text for key, text in labels.items() if key not in removed} | dict(new)
+
+    entry, declared = snapshot.entries(name)[0], changed(snapshot.declaration.node(name).labels)
+    expected = _violations(snapshot, name, Labels=changed(entry.labels))
+    return [
+        steps.Declare(f"the labels of {name}", snapshot.declaration.with_labels(name, declared)),
+        steps.Label(name, entry.id, dict(new), list(removed), expected=expected),
+    ]
+
+
+def plan_membership(snapshot: Snapshot, request: Request) -> Plan:
+    """Promote, demote and remove nodes one at a time, with both quorums after each of them."""
+    state, declaration, plan = snapshot.state, snapshot.declaration, Plan()
+    quorums, silent = state.quorums, snapshot.unreachable
+
+    def in_order(names: Sequence[str]) -> list[str]:
+        """Sort workers first, then managers that are down, and the leader last."""
+        votes = {n: [q.members[n] for q in quorums if n in q.members] for n in names}
+        return sorted(names, key=lambda n: (bool(votes[n]), all(votes[n]), n == state.leader))
+
+    def without(name: str, verb: str) -> list[str]:
+        costs = require_without(quorums, name, verb, force=request.force_cost)
+        quorums[:] = [quorum.without(name) for quorum in quorums]
+        return costs
+
+    for name in (*request.promoted, *in_order(request.demoted)):
+        role = "manager" if name in request.promoted else "worker"
+        if role == "manager":
+            quorums = [Quorum(q.name, {name: True, **q.members}) for q in quorums]
+        else:
+            plan += [steps.Demote(name, notes=without(name, "demote"))]
+        if name in silent and (state.parts or role == "worker"):
+            raise UsageError(
+                f"{name} does not answer: {silent[name]}",
+                hint=f"start it, or run `provision node remove --force {name}` to remove it",
+            )
+        declaration = declaration.with_role(name, role)
+        plan += _new_role(snapshot, name, declaration)
+    leaving = in_order(request.removed)
+    for name in leaving[1:]:  # Tasks must not move to a node that leaves next.
+        entries = snapshot.entries(name)
+        plan += [steps.Pause(name, e.id) for e in entries if e.availability == "active"]
+    copied = {normpath(e.name) for e in request.moves if e.kind in ("volume", "folder")}
+    moved = {(e.kind, e.name) for e in request.moves if e.kind == "service"}
+    for name in leaving:
+        servers = [name] if declaration.node(name).is_server else []
+        disposal = Disposal([name], servers, request.force, copied, moved)
+        evictions = _evictions(snapshot, name, leaving, request.moves)
+        drains, leave = _departure(snapshot, name, disposal, evictions, request.wait)
+        plan += [*drains, replace(leave, notes=without(name, "remove"))]
+        plan += [Release(servers, opens_ports=True)] if servers else []
+        losses = disposal.effects(snapshot.survey) + [e for e in snapshot.saved if e.node == name]
+        losses += [Effect("delete", "node", name)]
+        plan += [Destroy([name], servers, expected=losses, disposal=None if servers else disposal)]
+        if len(declaration.nodes) == 1:
+            raise UsageError(f"{name} is the last node", hint="run `provision down` to remove it")
+        declaration = declaration.without(name)
+        plan += [Forget([name], declaration)]
+    effects.refuse_stranded(snapshot.survey, leaving)
+    return [*plan, steps.UpdateRemaining()] if leaving else plan
+
+
+def plan_replacement(
+    snapshot: Snapshot,
+    name: str,
+    carried: Collection[str],
+    saving: Action[Operation],
+    *,
+    force: bool,
+    wait: float,
+) -> Plan:
+    """Destroy a machine whose node stays. ``saving`` copies ``carried`` after the drain."""
+    survey, remark = snapshot.survey, "copied to the new machine"
+    costs = require_without(snapshot.state.quorums, name, "replace", force=True)
+    if snapshot.state.members is not None and survey.manager is None:
+        raise MachineError(
+            "nothing was changed, because no manager lists the swarm's services",
+            hint="run `provision status` to see why, then run the same command again",
+        )
+    volumes = [v for v in effects.volumes_on(survey, name) if normpath(v.name) in carried]
+    users = {service for volume in volumes for service in volume.services}
+    containers = node.containers if (node := survey.contents(name)) else ()
+    stopped = {("service", service) for service in users | {s.name for s in survey.services}}
+    stopped |= {("container", container.name) for container in containers}
+    disposal = Disposal([name], (), force, carried, stopped)
+    expected = [effects.volume_effect("keep", volume, remark) for volume in volumes]
+    others = sorted(set(carried) - {normpath(volume.name) for volume in volumes})
+    expected += [Effect("keep", "folder", path, name, remark) for path in others if path[0] == "/"]
+    is_down = name not in survey.nodes or survey.nodes[name].engine != "running"
+    expected += [
+        replace(e, details=f"{e.details}; it is copied only if the node and its Docker run")
+        if is_down and e.loses_data and e.kind in ("volume", "folder")
+        else e
+        for e in disposal.effects(survey)
+    ]
+    evictions = [
+        replace(effect, verb="restart", details="it is down until the new machine has joined")
+        if effect.name in users or effect.verb == "stop"
+        else effect
+        for effect in _evictions(snapshot, name, [name])
+    ]
+    waiting = {effect.name for effect in evictions if effect.verb == "restart"}
+    starting = {fate.task.service for fate in fates(survey, name) if not fate.task.is_running}
+    drains, leave = _departure(snapshot, name, disposal, evictions, wait)
+    return [
+        *_pins(survey, users & waiting if drains else ()),
+        *(replace(step, staying=waiting | starting, hint=CANCEL_HINT) for step in drains),
+        saving,
+        replace(leave, notes=costs),
+        Destroy(
+            [name], expected=[*expected, Effect("replace", "machine", name)], disposal=disposal
+        ),
+        Forget([name], snapshot.declaration, is_replaced=True),
+    ]
+
+
+def plan_machine_removal(snapshot: Snapshot, names: Sequence[str], *, force: bool) -> Plan:
+    """Destroy machines without telling the swarm. Numbered nodes stay declared."""
+    declaration, nodes = snapshot.declaration, snapshot.survey.nodes
+    for name in names if len(declaration.nodes) > 1 and not force else ():
+        if name in nodes and nodes[name].swarm.get("LocalNodeState") == "active":
+            raise UsageError(
+                f"{name} is an active member of a swarm",
+                hint=f"run `provision node remove {name}` to remove it from the swarm as well, "
+                "or `provision machine rm -f` to remove only the machine",
+            )
+    servers = [name for name in names if declaration.node(name).is_server]
+    undeclared = [n for n in names if n in servers or not declaration.node(n).is_numbered]
+    disposal = Disposal([name for name in names if name not in servers], force=force)
+    expected = effects.of_removal(snapshot.survey, disposal.nodes, force=force)
+    expected += [*snapshot.saved, *(Effect("delete", "machine", name) for name in names)]
+    plan: Plan = [Release(servers, opens_ports=False)] if servers else []
+    plan += [Destroy(names, servers, force, expected=expected, disposal=disposal)]
+    if len(undeclared) == len(declaration.nodes):
+        return [*plan, RemoveCluster(names)]
+    return [*plan, Forget(names, reduce(Declaration.without, undeclared, declaration))]
+
+
+def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -> Plan:
+    """Switch machines off, and keep services with their data."""
+    survey, declaration = snapshot.survey, snapshot.declaration
+    for name in (node.name for node in declaration.servers if node.name in names):
+        raise UsageError(
+            "provision did not create this server, so it does not power it off",
+            host=name,
+            hint=f"run `provision machine ssh {name} systemctl poweroff` to power it off anyway",
+        )
+    nodes = [survey.nodes[name] for name in names if name in survey.nodes]
+    running = survey.nodes.keys() - names
+    quorum = Quorum("managers", {node.name: node.name in running for node in declaration.managers})
+    expected, movable, finishing = list[Effect](), set(), set()
+    for node in nodes:
+        own = fates(survey, node.name)
+        data = {f.task.service: f.data for f in own if f.data and not f.task.is_global}
+        movable |= {fate.task.service for fate in own if fate.rivals}
+        tasks = [f.task for f in own if f.task.is_running and "Job" not in f.task.mode]
+        finishing |= {task.service for task in tasks if task.restart != "any"}
+        # Without a manager, only the containers tell which services there are.
+        verbs = {c.service: "stop" for c in node.containers if c.service and c.is_running}
+        for effect in _evictions(snapshot, node.name, names):
+            can_move = quorum.tolerated >= 0 and effect.name not in data
+            verbs[effect.name] = effect.verb if can_move else "stop"
+        for service, verb in verbs.items():
+            details = f"it waits for {', '.join(data[service])}" if service in data else ""
+            expected += [Effect(verb, "service", service, node.name, details)]
+    notes = [
+        f"warning: service {service} may not start again, because its restart condition is not "
+        f"'any'; `provision docker service update --force {service}` starts it"
+        for service in sorted(finishing)
+    ]
+    if not survey.manager and (at_risk := {s for node in nodes for s in services_with_data(node)}):
+        notes.append(
+            "warning: no manager answers, so these services may start on other nodes than their "
+            f"data: {', '.join(sorted(at_risk))}"
+        )
+    expected += [*of_power_off(survey, names), *(Effect("stop", "machine", name) for name in names)]
+    stop = Stop(names, [node.name for node in nodes], kill, expected=expected, notes=notes)
+    return [*_pins(survey, movable), stop]
+
+
+def _new_role(snapshot: Snapshot, name: str, declaration: Declaration) -> Plan:
+    node, parts = declaration.resolve(declaration.node(name)), snapshot.state.parts
+    expected = _violations(snapshot, name, Role=node.swarm)
+    if node.availability == "drain":  # The cluster drains its managers.
+        expected = _evictions(snapshot, name, [name]) + of_ended_tasks(snapshot.survey, name)
+    plan: Plan = [steps.Declare(f"{name} as a {node.swarm}", declaration, expected=expected)]
+    for part in parts:
+        plan += [RunPlaybook(part), AwaitHealthy("consul" if part == "consul" else "swarm")]
+    return [*plan, steps.FinishRole(name, parts)]
+
+
+def _departure(
+    snapshot: Snapshot, name: str, disposal: Disposal, evictions: Sequence[Effect], wait: float
+) -> tuple[list[steps.Drain], steps.Leave]:
+    """Return the steps that take a node out of the swarm and Consul."""
+    entries, identity = snapshot.entries(name), snapshot.identity(name)
+    is_reachable = name not in snapshot.unreachable
+    if not is_reachable and name in snapshot.powered and not disposal.force:
+        raise UsageError(
+            f"the machine of {name} is {snapshot.powered[name]}, but does not answer: "
+            f"{snapshot.unreachable[name]}",
+            hint=f"run `provision node remove --force {name}` to remove it anyway",
+        )
+    if identity and identity not in [entry.id for entry in entries]:
+        raise UsageError(
+            f"{name} is not in the same swarm as {snapshot.state.leader or 'the managers'}",
+            hint=f"run `docker swarm leave` on {name} if it should leave that swarm",
+        )
+    drains = [
+        steps.Drain(name, entry.id, wait, expected=evictions, disposal=disposal)
+        for entry in entries
+        if is_reachable and (entry.state == "ready" or (disposal.copied and entry.id == identity))
+    ]
+    expected = () if drains else evictions
+    return drains, steps.Leave(name, is_reachable, expected=expected, disposal=disposal)
+
+
+def _evictions(
+    snapshot: Snapshot, name: str, leaving: Collection[str], moves: Sequence[Effect] = ()
+) -> list[Effect]:
+    """Return the services that leave a node. One whose task finds no room elsewhere stops."""
+    moved = {effect.name for effect in moves if effect.kind == "service"}
+    own = fates(snapshot.survey, name)
+    stuck = {f.task.service: f.reason for f in own if f.verb == "stop" or not f.has_room}
+    return [
+        replace(effect, verb="stop", details=stuck[effect.name])
+        if effect.name in stuck and not (effect.verb == "stop" and effect.details)
+        else effect
+        for effect in effects.of_eviction(snapshot.survey, name, leaving)
+        if effect.name not in moved
+    ]
+
+
+def _violations(snapshot: Snapshot, name: str, **spec: object) -> list[Effect]:
+    """Return the effects of other fields in a node's Spec. Swarm enforces constraints at once."""
+    services = effects.violating(snapshot.survey, [e.id for e in snapshot.entries(name)], **spec)
+    evictions = [e for e in _evictions(snapshot, name, [name]) if e.name in services]
+    return evictions + of_ended_tasks(snapshot.survey, name, services)
+
+
+def _pins(survey: Survey, names: Collection[str]) -> Plan:
+    """Pin those of some services that Swarm could start on another node than their present ones."""
+    if survey.manager is None:
+        return []
+    schedule = survey.manager.schedule
+    hosts = {n["ID"]: str((n.get("Description") or {}).get("Hostname", "")) for n in schedule.nodes}
+    tasks = [task for task in schedule.tasks if hosts.get(task.node)]
+    homes = {
+        s.name: counts
+        for s in survey.services
+        if s.name in names and s.mode == "Replicated" and len(s.allowed_on) > 1 and not s.has_home
+        if (counts := Counter(hosts[task.node] for task in tasks if task.service == s.name))
+    }
+    return [steps.Pin(survey.manager.name, homes)] if homes else []
