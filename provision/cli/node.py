@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from provision.cli import node_upgrade
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
 from provision.cli.operation import (
@@ -333,3 +334,6 @@ def replace(
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             copy=not no_copy,
         )
+
+
+command.add_command(node_upgrade.command)

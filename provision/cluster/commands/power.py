@@ -206,7 +206,7 @@ def _wait_until_healthy(
             output.progress("", f"waiting: {check.description}")
             view = operation.view
             view = replace(view, nodes=[node for node in view.nodes if node.name in members])
-            if findings := check.settle(view, timeout):
+            if findings := check.settle(view, timeout, tolerant=True):
                 raise _unhealthy(findings, timeout)
 
     if has_swarm:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -17,10 +18,13 @@ from provision.cluster.nodes.planning import plan_machine_removal, plan_stop
 from provision.cluster.nodes.snapshot import Snapshot
 from provision.cluster.nodes.steps import Unpin
 from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.effects import of_temporary_containers
+from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import of_restart
 from provision.cluster.swarm.restart_steps import ConfigureEngines
-from provision.cluster.swarm.upgrade import upgrade_machines
+from provision.cluster.swarm.upgrade import machine_steps
 from provision.errors import UsageError
 from provision.machines.driver import Progress
 from provision.runner.events import Subscriber
@@ -137,7 +141,7 @@ def regenerate(
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
         names = list(execution.cluster.endpoints) if client else names
-        issue = IssueCertificates(names, client, expected=of_restart(execution.survey, names))
+        issue = IssueCertificates(names, client, expected=_restarts(execution.survey, names))
         question = f"Replace certificates and restart Docker on {', '.join(names)}?"
         return execution.bind([issue], question)
 
@@ -154,14 +158,8 @@ def upgrade(
     """Upgrade Docker to the newest version in its package source. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        run = partial(upgrade_machines, execution.operation(Operation), names)
-        return [
-            Step(
-                f"upgrade and restart Docker on {', '.join(names)}, if it is outdated",
-                run,
-                repairs=True,
-            )
-        ]
+        steps = machine_steps(execution.operation(Operation), execution.survey, names)
+        return [replace(step, repairs=True) for step in execution.bind(steps, terminal_only=True)]
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
 
@@ -175,7 +173,13 @@ def provision(
     """Install and configure Docker as declared. Raises MachineError."""
 
     def plan(execution: Execution, names: list[str]) -> list[Step]:
-        configure = ConfigureEngines("docker", names, of_restart(execution.survey, names))
+        configure = ConfigureEngines("docker", names, _restarts(execution.survey, names))
         return execution.bind([IssueCertificates(), configure], terminal_only=True)
 
     _change(machines, plan, progress=progress, subscribers=subscribers)
+
+
+def _restarts(survey: Survey, names: Sequence[str]) -> list[Effect]:
+    return of_restart(survey, names) + [
+        e for n in names for e in of_temporary_containers(survey, n)
+    ]

@@ -138,12 +138,6 @@ def machine_steps(
     return _installation(unaffected) + rolling.plan(rolling.Snapshot(survey, unfinished), steps)
 
 
-def upgrade_machines(operation: Operation, names: Sequence[str]) -> None:
-    """Upgrade the Engines of some machines. Raises MachineError."""
-    for step in machine_steps(operation, look_at(operation, operation.cluster.endpoints), names):
-        step.run(operation)
-
-
 def _installation(names: Sequence[str]) -> list[Action[Operation]]:
     purpose = f"upgrade Docker on {', '.join(names)}"
     return [RunPlaybook("docker_upgrade", purpose, limit=names)] if names else []
