@@ -39,6 +39,7 @@ class Program:
         error: why it does not answer at all.
         folder: the node's copy of the cluster's state.
         files: the cure of each damaged file; see ``provision.agent.start_files``.
+        faults: what is wrong with each of these files, such as ``missing``.
         reason: the program's own error, if it has failed.
         is_off: whether it neither runs nor is about to.
         is_unused: whether Consul neither runs nor has data.
@@ -50,6 +51,7 @@ class Program:
     error: str = ""
     folder: str = ""
     files: Mapping[str, str] = field(default_factory=dict)
+    faults: Mapping[str, str] = field(default_factory=dict)
     reason: str = ""
     is_active: bool = False
     is_off: bool = False

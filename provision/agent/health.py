@@ -65,14 +65,14 @@ def _reason(program: str, unit: Dict[str, str]) -> str:
 
 
 def _files(
-    program: str, unit: Dict[str, str], node: Dict[str, Any]
+    program: str, unit: Dict[str, str], node: Dict[str, Any], error: str
 ) -> Tuple[str, List[start_files.File]]:
     """Return the folder with a program's copy of the cluster's state, and its damaged files."""
     if program == "docker":
         root = start_files.docker_root(unit.get("ExecStart", ""))
-        return root + "/swarm", list(start_files.damaged(start_files.of_docker(root, node)))
+        return root + "/swarm", start_files.damaged(start_files.of_docker(root, node, error), error)
     data = start_files.consul_data()
-    return data + "/raft", list(start_files.damaged(start_files.of_consul(data, node)))
+    return data + "/raft", start_files.damaged(start_files.of_consul(data, node, error), error)
 
 
 def examine(program: str, error: str = "") -> Dict[str, Any]:
@@ -82,31 +82,36 @@ def examine(program: str, error: str = "") -> Dict[str, Any]:
         error: what Docker reports if it runs, and only its swarm mode does not.
     """
     unit = _unit(program)
-    folder, files = _files(program, unit, {})
+    error = error or _reason(program, unit)
+    folder, files = _files(program, unit, {}, error)
     is_off = unit.get("ActiveState") in ("failed", "inactive") and unit.get("Job", "") in ("", "0")
     return {
         "folder": folder,
         "files": {file.pattern: file.cure for file in files},
-        "reason": error or _reason(program, unit),
+        "faults": {file.pattern: file.fault for file in files},
+        "reason": error,
         "is_active": unit.get("ActiveState") in ("active", "reloading"),
         "is_off": is_off,
     }
 
 
-def restart(program: str, node: Dict[str, Any], more: List[str]) -> List[str]:
+def restart(program: str, node: Dict[str, Any], more: List[str], error: str) -> List[str]:
     """Stop a program, mend its files, and begin to start it. Return a note per file.
 
     Parameters:
         node: the addresses that new files contain.
         more: other paths to set aside.
+        error: why the program has failed, or "".
     """
-    files = _files(program, _unit(program), node)[1]
+    files = _files(program, _unit(program), node, error)[1]
     # The role consul replaces its files in place. Without its unit, that of the package would run.
     files = [f for f in files if f.cure == "local" or (f.cure, program) == ("role", "docker")]
     units = _UNITS[program] + ["containerd"] * any("io.containerd" in f.pattern for f in files)
     _run("systemctl", "stop", *units)
     notes = []
     try:
+        # Only now is it certain that no file is in the middle of a write.
+        files = [f for f in files if os.path.exists(f.pattern) and not f.is_whole(f.pattern)]
         for file in [*files, *(start_files.File(path, bool) for path in more)]:
             if os.path.exists(file.pattern):
                 kept = start_files.set_aside(file.pattern, file.content() if file.content else None)

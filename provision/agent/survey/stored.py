@@ -65,7 +65,7 @@ def read(disk: Disk) -> Dict[str, Any]:
         volumes = [
             _volume(disk, root, name)
             for name in disk.names(root + "/volumes")
-            if name not in ("metadata.db", "backingFsBlockDev")
+            if name.partition(".damaged-")[0] not in ("metadata.db", "backingFsBlockDev")
         ]
         is_in_swarm = bool(disk.read(root + "/swarm/docker-state.json"))
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:

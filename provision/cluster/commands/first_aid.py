@@ -14,10 +14,10 @@ from provision import grouping, hostport
 from provision.access import snapshot
 from provision.access.view import Finding, Node
 from provision.agent import health
+from provision.agent.restart import begin
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import autolock, restart
-from provision.cluster.swarm.comeback import on_node
 from provision.cluster.swarm.state import read_identity
 from provision.errors import MachineError, ProvisionError
 from provision.terminal import clean
@@ -170,7 +170,9 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
     }
     if trouble.answers:  # Containers outside the swarm may run.
         restart.require_allowed(cluster, node.name, f"swarm mode has failed: {trouble.reason}")
-        on_node(operation.view, node, "begin", {"node": "", "tasks": []}, [])
-    arguments = trouble.program, addresses, list(paths)
+        operation.view.call(
+            node, begin, {"node": "", "tasks": []}, [], action="prepare its restart"
+        )
+    arguments = trouble.program, addresses, list(paths), trouble.reason
     for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
         operation.progress(clean(f"warning: {node.name}: unusable and {note}"))

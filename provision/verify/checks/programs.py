@@ -6,7 +6,7 @@ import re
 import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from provision.access import repairs, snapshot
@@ -14,6 +14,7 @@ from provision.access.repairs import Repair
 from provision.access.snapshot import NodeState
 from provision.access.swarm import members
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent.start_files import OUTSIDE_CAUSE, blames_log
 from provision.terminal import quantity
 from provision.verify.checks import consul_api, deliberate
 from provision.verify.checks.base import Check, check
@@ -28,13 +29,6 @@ FATAL_UPDATE = "a stored update of a service has no placement, which crashes the
 CORRECT_UPDATE = repairs.provision(
     "bootstrap", to="correct that update, and keep all services, secrets and volumes"
 )
-
-_DAMAGED_LOG = re.compile(
-    r"(?i)irreparable WAL|walpb:|crc mismatch|raft log corrupted|(WAL is|wal:) corrupt"
-    r"|wal: (snapshot|file) not found|failed to load any existing snapshots|log not found"
-    r"|cannot use none as id|state.commit \d+ is out of range"
-)
-_OUTSIDE_CAUSE = re.compile(r"no space|read-only|denied|in use|too many open|allocate memory")
 
 
 def ask(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
@@ -57,6 +51,7 @@ class Trouble:
     reason: str
     is_off: bool
     answers: bool = False
+    faults: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def is_expired(self) -> bool:
@@ -73,7 +68,7 @@ class Trouble:
         """Return whether the node needs the cluster's state from other nodes."""
         if self.files:  # They explain the error.
             return "peers" in self.files.values()
-        return bool(_DAMAGED_LOG.search(self.reason)) and not _OUTSIDE_CAUSE.search(self.reason)
+        return blames_log(self.reason)
 
     def can_rejoin(self, view: ClusterView) -> bool:
         """Return whether the others have a quorum. A swarm also has to list the node.
@@ -105,7 +100,11 @@ class Trouble:
         problem = (
             "cannot start swarm mode" if self.answers else f"cannot start {self.program.title()}"
         )
-        reasons = [self.reason, f"damaged: {', '.join(self.files)}" if self.files else ""]
+        faults = self.faults or ({self.folder: "damaged"} if self.has_lost_state else {})
+        reasons = [self.reason] + [
+            f"{fault}: {', '.join(path for path in faults if faults[path] == fault)}"
+            for fault in sorted(set(faults.values()))
+        ]
         choices = tuple(self._choices(view))
         return Finding(
             self.node.name,
@@ -119,7 +118,12 @@ class Trouble:
 
     def _choices(self, view: ClusterView) -> Iterator[Repair]:
         name, part = self.node.name, "swarm" if self.program == "docker" else "consul"
-        if paths := [path for path, cure in self.files.items() if cure == "person"]:
+        if "unreadable" in self.faults.values():
+            yield repairs.by_hand(
+                "check the disk and its file system, then run `provision bootstrap`"
+            )
+            yield repairs.provision("node replace", name, to="give up that machine")
+        elif paths := [path for path, cure in self.files.items() if cure == "person"]:
             yield repairs.by_hand(
                 f"correct {', '.join(paths)} or put a copy back, then run `provision bootstrap`"
             )
@@ -153,7 +157,9 @@ class Trouble:
                 return  # It can leave and join again.
             yield repairs.by_hand("correct what Docker reports, then run `provision bootstrap`")
             yield repairs.provision("up", to="write provision's settings for Docker again")
-        elif _OUTSIDE_CAUSE.search(self.reason) and not self.files:
+        elif not (self.files or self.has_lost_state) and (
+            OUTSIDE_CAUSE.search(self.reason) or self.reason.startswith(("panic:", "fatal error:"))
+        ):
             yield repairs.by_hand("correct what Consul reports, then run `provision bootstrap`")
 
 
@@ -170,7 +176,14 @@ def diagnose(node: Node, program: str, state: NodeState) -> Trouble | None:
     if not facts.folder:
         return None
     return Trouble(
-        node, program, facts.folder, facts.files, facts.reason, facts.is_off, bool(facts.info)
+        node,
+        program,
+        facts.folder,
+        facts.files,
+        facts.reason,
+        facts.is_off,
+        bool(facts.info),
+        facts.faults,
     )
 
 

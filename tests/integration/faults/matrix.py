@@ -6,7 +6,7 @@ import sys
 from tests.integration.faults import scripts
 from tests.integration.faults.aging import age_files, age_swarm
 from tests.integration.faults.patient import Case
-from tests.integration.faults.scripts import cut
+from tests.integration.faults.scripts import cut, damage, overwrite
 from tests.waiting import eventually
 
 RESTART_DOCKER = "systemctl reset-failed; systemctl restart --no-block docker"
@@ -160,6 +160,19 @@ ONE_MANAGER = {
     "the worker's local files empty": Case(
         cut(f"{scripts.LOCAL_FILES} {scripts.IMAGE_NAMES}", empty=True), NOT_STARTED
     ),
+    "zeros behind the headers of the worker's databases": Case(
+        overwrite("docker/volumes/*.db docker/swarm/worker/*.db", "zero", 8192),
+        NOT_STARTED,
+        says="volumes/metadata.db",
+    ),
+    "garbage in the worker's settings": Case(
+        overwrite("/etc/docker/daemon.json /etc/consul.d/consul.hcl", "urandom"),
+        NOT_STARTED,
+        says="damaged: /etc/consul.d/consul.hcl",
+    ),
+    "Docker's authority missing": Case(
+        damage("/etc/docker/tls/ca.pem", "rm $file"), NOT_STARTED, says="missing: /etc/docker/tls"
+    ),
     "the manager's configuration empty": Case(
         cut(scripts.CONFIGURATION, empty=True), NOT_STARTED, node=1
     ),
@@ -176,7 +189,9 @@ ONE_MANAGER = {
     "Consul's authority expired": Case(
         lambda cluster: age_files(cluster, "consul", [1, 2], -1, authority=True), "consul.authority"
     ),
-    "the only log of the swarm damaged": Case(damaged_only_log, NOT_STARTED, restore_swarm),
+    "the only log of the swarm damaged": Case(
+        damaged_only_log, NOT_STARTED, restore_swarm, says=".wal"
+    ),
     "the only log of Consul damaged": Case(damaged_only_consul, NOT_STARTED, restore_consul),
     "Docker and Consul stopped": Case(
         scripts.STOP,
@@ -224,6 +239,11 @@ ONE_MANAGER = {
 THREE_MANAGERS = {
     "a manager's certificates and Consul's log cut short": Case(
         cut(f"{scripts.IDENTITY} {scripts.CONSUL_LOG}"), NOT_STARTED
+    ),
+    "zeros behind the headers of a server's log": Case(
+        overwrite("consul/raft/raft.db consul/raft/wal/*.db", "zero", 8192),
+        NOT_STARTED,
+        says="damaged: /var/lib/consul/raft/",
     ),
     "a manager's logs empty": Case(
         cut(f"docker/swarm/raft/wal*/*.wal {scripts.CONSUL_LOG}", empty=True), NOT_STARTED

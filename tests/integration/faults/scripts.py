@@ -39,5 +39,15 @@ CONSUL_LOG = "consul/raft/raft.db consul/raft/wal/* consul/raft/snapshots/*/*"
 def cut(files, *, empty=False):
     """Return a script that leaves an eighth of each file that this version has, or nothing."""
     size = "0" if empty else "$(($(stat -c %s $file) / 8))"
-    loop = f"for file in {' '.join(files.split())}; do [ ! -f $file ] || truncate -s {size} $file"
+    return damage(files, f"truncate -s {size} $file")
+
+
+def overwrite(files, source, start=0):
+    """Return a script that fills files from /dev/zero or /dev/urandom. They keep their size."""
+    write = f"dd of=$file bs=64k seek={start} oflag=seek_bytes conv=notrunc status=none"
+    return damage(files, f"head -c $(tail -c +{start + 1} $file | wc -c) /dev/{source} | {write}")
+
+
+def damage(files, command):
+    loop = f"for file in {' '.join(files.split())}; do [ ! -f $file ] || {command}"
     return f"{STOP}; cd /var/lib; {loop}; done; {START}"

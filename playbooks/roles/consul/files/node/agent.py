@@ -21,6 +21,7 @@ STARTED = Path("/run/consul/started")
 
 _UNIT_DIRECTORIES = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/lib/systemd/system")
 _STARTS_AGENT = re.compile(r"^ExecStart\s*=(?:.*\\\n)*.*consul[\s\\]+agent\b", re.MULTILINE)
+_DAMAGED = re.compile(r"\A\Z|[\x00-\x08\x0e-\x1a]")  # as a power cut or a disk leaves a file
 _SWITCHES = ("server", "bootstrap", "ui", "rejoin", "dev")
 _SETTINGS_OF_FLAGS = {
     "advertise": "advertise_addr",
@@ -89,7 +90,7 @@ class Agent:
         """Return whether the role configured this agent, even if its files were edited since."""
         if CONFIG in self.files and is_own_config(self.files[CONFIG]):
             return True
-        if JOIN in self.files and not self.files.get(CONFIG, "-").strip("\0"):  # after a power cut
+        if JOIN in self.files and _DAMAGED.search(self.files.get(CONFIG, "-")):
             return True
         is_described = "data_dir" in self.settings and JOIN not in self.files
         return self.unit == UNIT.name and is_own_unit(read(UNIT)) and not is_described
