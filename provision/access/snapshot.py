@@ -24,7 +24,7 @@ from provision.access.view import (
 from provision.agent.survey import survey
 
 Result = TypeVar("Result")
-Part = Literal["dockerd", "consul_agent", "disks", "interfaces"]
+Part = Literal["dockerd", "consul_agent", "disks", "interfaces", "reboot"]
 
 MIN_FREE_MIB = 256
 """Minimum free disk space in MiB for images, logs and Raft."""
@@ -71,6 +71,7 @@ class NodeState:
     consul: Program
     full_disks: Sequence[Mapping[str, Any]]
     stale_interfaces: Sequence[str]
+    reboot_reason: str
 
     @classmethod
     def parse(cls, answer: Mapping[str, Any]) -> NodeState:
@@ -79,6 +80,7 @@ class NodeState:
             Program(**answer.get("consul_agent", {})),
             list(answer.get("disks", ())),
             list(answer.get("interfaces", ())),
+            str(answer.get("reboot", "")),
         )
 
 

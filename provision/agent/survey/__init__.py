@@ -15,7 +15,7 @@ _SECTIONS = ("owner", "system", "network", "docker", "consul")
 
 def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     """Return the requested parts by name. ``requests`` has the settings of each."""
-    from provision.agent import health
+    from provision.agent import health, reboots
     from provision.agent.survey import engine, programs, stored
 
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
@@ -29,6 +29,7 @@ def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
         "consul_agent": programs.consul_agent,
         "disks": lambda request: health.full_disks(request["least_mib"]),
         "interfaces": lambda request: health.stale_interfaces(),
+        "reboot": lambda request: reboots.reason(),
     }
     for name, request in requests.items():
         if name in _SECTIONS:

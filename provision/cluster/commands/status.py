@@ -235,7 +235,7 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
         work = pool.submit(
             lambda: list(read_unfinished(cluster.store, view if any_running else None))
         )
-        notices = pool.submit(lambda: deliberate.notices(view) if any_running else [])
+        notices = pool.submit(lambda: _notices(view) if any_running else [])
         if any_running:
             consul_checks = (
                 *consul.checks(view.consul),
@@ -268,24 +268,35 @@ def _status(cluster: Cluster) -> tuple[Status, list[str]]:
         unfinished = work.result()
     rows = [replace(row, problem=unreachable.reason(row.name) or row.problem) for row in rows]
     refusing = [row for row in rows if row.name in unreachable.refused]
-    if not origins.read(cluster.store) and (refused := list(refused_logins(cluster, refusing))):
+    origin = origins.read(cluster.store)
+    if not origin and (refused := list(refused_logins(cluster, refusing))):
         checks = [CheckStatus("machine.login", "every node accepts the login", refused), *checks]
     expiries = [*docker_tls.expiries(cluster), *consul_tls.expiries(cluster)]
     certificates = sorted(expiries, key=lambda expiry: expiry.days)
-    origin, warnings = origins.read(cluster.store), versions.warnings(cluster)
+    warnings = versions.warnings(cluster)
     result = Status(
         cluster,
         rows,
         checks,
         certificates,
         origin,
-        [*warnings, *map(str, notices.result()), *_finished(listed_services, checks)],
+        [*warnings, *notices.result(), *_finished(listed_services, checks)],
         listed_services,
         unfinished,
         LastBackup.read(cluster.store),
         LastRestoreDrill.read(cluster.store),
     )
     return result, [row.name for row in refusing]
+
+
+def _notices(view: ClusterView) -> list[str]:
+    """Return the warnings about nodes: the states that were set on purpose, and due reboots."""
+    reboots = [
+        Finding(name, "needs a reboot", state.reboot_reason, f"run `provision node upgrade {name}`")
+        for name, state in snapshot.of_all(view, "reboot").items()
+        if state.reboot_reason
+    ]
+    return [*map(str, deliberate.notices(view)), *grouping.condensed(map(str, reboots))]
 
 
 def _finished(

@@ -58,6 +58,12 @@ def test_a_masked_docker_and_an_agent_that_has_left_are_named(cluster):
     cluster.follow_hints()
 
 
+def test_a_node_that_needs_a_reboot_is_named_and_healthy(cluster):
+    cluster.sh(2, "touch /run/reboot-required")
+    assert f"{cluster.node(2)} needs a reboot" in cluster("status")
+    cluster.sh(2, "rm /run/reboot-required")
+
+
 def test_a_reboot_restarts_servers_but_no_finished_task(cluster):
     finished = cluster.sh(1, "docker service ps -q finished")
     subprocess.run(["docker", "restart", "-t", "60", cluster.node(1)], check=True)

@@ -2,6 +2,7 @@
 
 import json
 
+from provision.agent import reboots
 from provision.agent.engine_api import EngineError
 from provision.errors import MachineError
 
@@ -13,6 +14,8 @@ def survey(lab, machine, parts):
     if "consul_agent" in parts:
         agent = _get(lab, machine, "http://127.0.0.1:8500/v1/agent/self", None)
         answer["consul_agent"] = agent | {"info": agent.get("info", {}).get("Config", {})}
+    if "reboot" in parts:
+        answer["reboot"] = reboots.reason(str(machine.root))
     return answer
 
 
