@@ -91,6 +91,16 @@ def test_a_syntax_error_does_not_quote_the_file(node: SimpleNamespace, text: str
     assert "cannot be read" in reason and "secret" not in reason.partition("cannot")[2]
 
 
+@pytest.mark.parametrize("text", ["", "\0" * 40, 'x\x01{"\x12'])
+def test_a_damaged_configuration_is_the_roles_if_join_hcl_exists(
+    node: SimpleNamespace, text: str
+) -> None:
+    assert not stopped_agent(node, text).is_own
+    node.agent.JOIN.write_text("")
+    assert inspect(node, stopped_agent(node, text))["origin"] == "own"
+    assert not stopped_agent(node, HANDMADE).is_own
+
+
 def test_a_plain_agent_can_be_adopted_and_its_key_stays_secret(node: SimpleNamespace) -> None:
     log = "alive: n1 10.0.0.1:8301\nalive: old 10.0.0.9:8301\nnot-alive: old\nclock: 3\n"
     found = inspect(node, stopped_agent(node, HANDMADE, "-node=n1", gossip_log=log))
