@@ -1,0 +1,124 @@
+"""`node upgrade` patches and reboots one node at a time, and keeps services with their data."""
+
+from pathlib import Path
+
+import pytest
+
+from provision.access.view import Finding
+from provision.errors import EXIT_ABORTED
+from provision.verify.checks.base import Check
+from tests.unit.safeguards.test_restarts import availabilities, interrupt
+
+
+def rebooting(lab):
+    def reboot():
+        machine = lab.machines[lab.events[-1].split()[-1]]
+        machine.restart_engine()
+        (machine.root / "run/reboot-required").unlink()
+
+    return lab.at("play reboot lab", reboot)
+
+
+def outdate(lab, packages):
+    for machine in lab.machines.values():
+        machine.write("updates", packages)
+
+
+def test_nodes_reboot_only_where_necessary_and_the_leader_last(shop):
+    shop.create_service("plain", "files")
+    shop[3].start("container", "own")
+    shop[1].write("run/reboot-required", "")
+    shop[2].write("updates", "curl")
+    shop[3].write("updates", "kernel")
+    with shop.unchanged():
+        plan = shop.run("node upgrade --check")
+    assert "lab-node-2: curl 1 -> 2" in plan
+    assert "will restart: service shop_db on lab-node-2" in plan
+    assert "will stop: the quorum of managers on lab-node-1" in plan
+    with rebooting(shop):
+        assert shop.run("node upgrade").count("will restart: service shop_db") == 1
+    assert shop.seen("play") == ["play reboot lab-node-3", "play reboot lab-node-1"]
+    assert [shop.place(name) for name in ("shop_db", "plain", "container")] == [2, 3, 3]
+    with shop.unchanged():
+        assert "no updates" in shop.run("node upgrade")
+
+
+@pytest.mark.parametrize(
+    "moment", ["'drain'", "installs", "play reboot", "start_containers", "'end'"]
+)
+def test_an_interrupted_upgrade_continues(lab, moment):
+    lab.create_service("plain", "files")
+    lab[3].write("updates", "kernel")
+    with lab.at(moment, interrupt):
+        lab.run("node upgrade", EXIT_ABORTED)
+    with rebooting(lab):
+        lab.run("node upgrade")
+    assert (lab.place("plain"), availabilities(lab)) == (3, ["active"] * 3)
+    assert "no updates" in lab.run("node upgrade")
+
+
+@pytest.mark.parametrize("check", ["swarm.nodes", "consul.autopilot", "swarm.services"])
+def test_the_upgrade_stops_at_a_node_that_does_not_come_back_healthy(unformed, check):
+    lab = unformed
+    lab.form(managers=3, consul=True)
+    outdate(lab, "curl")
+    with lab.at("installs", lambda: lab.failing_checks.append(check)):
+        assert "not upgraded yet: lab-node-3, lab-node-1" in lab.run("node upgrade", 1)
+    assert lab.seen("installs") == ["lab-node-2 installs updates"]
+
+
+def test_a_service_that_was_broken_before_does_not_prevent_updates(lab):
+    outdate(lab, "curl")
+    lab.failing_checks = ["swarm.services"]
+    lab.run("node upgrade 3 lab-node-3")
+    assert lab.seen("installs") == ["lab-node-3 installs updates"]
+
+
+def test_an_interrupted_node_does_not_reboot_while_consul_needs_it(unformed, monkeypatch):
+    lab = unformed
+    lab.form(managers=3, consul=True)
+    outdate(lab, "kernel")
+    with lab.at("installs", interrupt):
+        lab.run("node upgrade", EXIT_ABORTED)
+    monkeypatch.setattr(Check, "findings", lambda *_: [Finding("lab-node-3", "is down")])
+    assert "only 1 of 3 Consul servers" in lab.run("node upgrade --check", 1)
+
+
+@pytest.mark.parametrize("line", ["node upgrade", "node upgrade --check"])
+def test_bad_input_is_refused_before_the_first_drain(lab, line):
+    outdate(lab, "curl")
+    lab[1].write("without-apt", "yes")
+    lab.refuse(line, "it has no apt")
+    lab.refuse(f"{line} 2 9", "no node '9'")
+    lab.refuse(f"{line} --playbook own.yml", "does not exist")
+    Path("own.yml").write_text("[{hosts: all, tasks: [{no_such_module: {}}]}]")
+    lab.refuse(f"{line} --playbook own.yml", "no_such_module", 4)
+    Path("own.yml").write_text("[{hosts: lab-node-2}]")
+    lab.refuse(f"{line} 2 3 --playbook own.yml", "no play for lab-node-3")
+    lab.failing_checks = ["swarm.write"]
+    lab.refuse(f"{line} 2", "unhealthy", 1)
+    assert not lab.seen("docker_node")
+
+
+def test_a_playbook_runs_on_each_drained_node_until_it_fails(lab):
+    outdate(lab, "curl")
+    task = "{assert: {that: inventory_hostname == 'lab-node-2'}}"
+    Path("own.yml").write_text(f"[{{hosts: all, gather_facts: false, tasks: [{task}]}}]")
+    output = lab.run("node upgrade --playbook own.yml", 1)
+    assert output.index("lab-node-2: drained") < output.index("ok: [lab-node-2]")
+    assert "stopped at lab-node-3: the playbook own.yml failed" in output
+    assert "lab-node-1: drained" not in output
+    assert (lab.seen("installs"), availabilities(lab)) == ([], ["active"] * 3)
+
+
+def test_a_volume_that_docker_would_delete_needs_approval_even_if_it_is_new(lab):
+    def start_temporary_container():
+        container = lab[3].start("job", "a" * 64)
+        row = container.describe("job") | {"HostConfig": {"AutoRemove": True}}
+        container.describe = lambda identity: row
+
+    outdate(lab, "curl")
+    with lab.at("lab-node-2 installs", start_temporary_container):
+        assert "has changed since the plan" in lab.run("node upgrade --yes", 2)
+    lab.refuse("node upgrade --yes", "--delete-volumes")
+    lab.run("node upgrade --yes --delete-volumes")
