@@ -42,7 +42,7 @@ def simulate_engine(environment: Dict[str, str]) -> Optional[str]:
     if not set(installed) & set(ENGINE_PACKAGES):
         return None
     words = ["install", "--simulate", "--only-upgrade", "--no-install-recommends", *installed]
-    return aptget.run(task, words, aptget.LOCK_TIMEOUT).stdout
+    return aptget.run(task, words, aptget.LOCK_TIMEOUT, ("--allow-change-held-packages",)).stdout
 
 
 def simulate_system(environment: Dict[str, str]) -> Optional[str]:

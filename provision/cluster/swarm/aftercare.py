@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
+from provision.access import snapshot
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
@@ -11,7 +12,7 @@ from provision.cluster.swarm import homes, restart
 from provision.cluster.swarm.restart_steps import RestartEngine
 from provision.errors import MachineError
 from provision.terminal import clean
-from provision.verify.checks import network, network_agents, programs, services
+from provision.verify.checks import network, network_agents, services
 
 _SHORT_WAIT = 15.0
 _REJOIN_TIMEOUT = 60.0
@@ -31,7 +32,8 @@ def mend_networks(operation: Operation) -> None:
     view, cluster, restarted = operation.view, operation.cluster, set()
     for finding in network_agents.interfaces.findings(view):
         node = cluster.node(finding.node)
-        for name in programs.ask(view, node, "stale_interfaces") if finding.repair else ():
+        stale = snapshot.of(view, node, "interfaces").stale_interfaces if finding.is_final else ()
+        for name in stale:
             view.output(node, "ip", "link", "delete", "dev", name, action="remove an interface")
             operation.progress(clean(f"note: {node.name}: removed the stale interface {name}"))
     while findings := network_agents.gossip.settle(view, _SHORT_WAIT):
@@ -46,7 +48,11 @@ def mend_networks(operation: Operation) -> None:
             raise MachineError(
                 text, hint="correct that on the node, and run the same command again"
             )
-        if is_blocked or finding.node in restarted or not finding.repair:
+        if (
+            is_blocked
+            or finding.node in restarted
+            or not isinstance(finding, network_agents.CutOff)
+        ):
             operation.progress(f"warning: {text}; run `provision verify` to test the network")
             return
         restart.require_allowed(cluster, finding.node, text)
@@ -64,8 +70,7 @@ def start_stopped(
     view: ClusterView, progress: Callable[[str], None], only: Collection[str] = ()
 ) -> bool:
     """Do so for some or all services, and return whether any was stopped."""
-    names = [f.node.removeprefix("service ") for f in services.replicas.findings(view) if f.repair]
-    names = [name for name in names if not only or name in only]
+    names = [name for name in services.stopped_services(view) if not only or name in only]
     for name in names:
         homes.replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
         progress(clean(f"note: started service {name} again"))

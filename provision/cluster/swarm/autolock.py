@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from provision.access.snapshot import gather
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import Operation
@@ -115,14 +116,8 @@ def keys(operation: Operation, *, save: bool = True) -> list[str]:
 
 def states(view: ClusterView) -> dict[str, str]:
     """Return each node's state in the swarm by name, with "" for nodes that do not answer."""
-    state_of = {node.name: "" for node in view.nodes}
-
-    def read_state(node: Node) -> Iterator[Finding]:
-        state_of[node.name] = str(swarm_of(view, node).get("LocalNodeState"))
-        return iter(())
-
-    view.for_each(view.nodes, read_state)
-    return state_of
+    swarms, _ = gather(view, view.nodes, lambda node: swarm_of(view, node))
+    return {n.name: str(swarms.get(n.name, {}).get("LocalNodeState", "")) for n in view.nodes}
 
 
 def _saved_keys(secrets: dict[str, str]) -> list[str]:

@@ -6,13 +6,15 @@ command can finish a restart that was interrupted.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.snapshot import gather
 from provision.access.swarm import Member, members, swarm_of, tasks
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, NoAnswer, Node
+from provision.agent import restart as agent
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.swarm import hold
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
@@ -25,6 +27,7 @@ from provision.waiting import attempts
 HAND_OVER_SECONDS = 10.0
 """Seconds for which one request lets a node watch for the containers of its new tasks."""
 
+_FINISH = "finish its restart"
 _REPAIRS = 3
 _START_TIMEOUT = 300.0
 _STARTED = ("running", "complete")
@@ -65,15 +68,9 @@ def restart_docker(operation: Operation, node: Node) -> None:
 
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:
     """Return the nodes that answer and have an unfinished restart. The default is to ask all."""
-    unfinished = set()
-
-    def ask(node: Node) -> Iterable[Finding]:
-        if on_node(view, node, "read"):
-            unfinished.add(node)
-        return ()
-
-    view.for_each([node for node in view.nodes if not names or node.name in names], ask)
-    return [node for node in view.nodes if node in unfinished]
+    nodes = [node for node in view.nodes if not names or node.name in names]
+    records, _ = gather(view, nodes, lambda node: view.call(node, agent.read, action=_FINISH))
+    return [node for node in nodes if records.get(node.name)]
 
 
 def bring_back(
@@ -90,7 +87,7 @@ def bring_back(
         NoAnswer: the node does not answer.
     """
     view = operation.view
-    if not (record := on_node(view, node, "read")):
+    if not (record := view.call(node, agent.read, action=_FINISH)):
         return
     try:
         identity = str(record["swarm"]["node"])
@@ -113,14 +110,14 @@ def bring_back(
             returning = []
         if record.get("volumes"):  # This must begin before the new containers start.
             _hand_over(view, node, manager, identity)
-    failures = on_node(view, node, "start_containers")
+    failures = view.call(node, agent.start_containers, action=_FINISH)
     if manager is not None:
         _wait_for_tasks(operation, node, manager, identity, returning, wait)
         if availability:
             args = {"availability": availability, "labels_to_remove": [RESTART_LABEL]}
             hold.change(operation, manager, identity, **args)
         hold.release(operation, manager, identity)
-    for volume in on_node(view, node, "end"):
+    for volume in view.call(node, agent.end, action=_FINISH):
         line = f"no task uses {volume['target']} of {volume['slot']}; its data is in"
         operation.progress(clean(f"warning: {node.name}: {line} {volume['kept']}"))
     if failures:
@@ -195,7 +192,7 @@ def _hand_over(view: ClusterView, node: Node, manager: Node, identity: str) -> s
     """Give anonymous volumes to the node's new tasks, and return the slots that still wait."""
     on_its_node = tasks(view, manager, node=identity)
     retired = [task["ID"] for task in on_its_node if task["DesiredState"] == "shutdown"]
-    return set(on_node(view, node, "hand_over", HAND_OVER_SECONDS, retired))
+    return set(view.call(node, agent.hand_over, HAND_OVER_SECONDS, retired, action=_FINISH))
 
 
 def _wait_for_tasks(
@@ -240,7 +237,7 @@ def _wait_for_tasks(
         if not waiting:
             return
     with suppress(NoAnswer):  # Swarm deletes the anonymous volumes of a task that never started.
-        on_node(view, node, "begin", {"node": "", "tasks": []}, [])
+        view.call(node, agent.begin, dict[str, Any](node="", tasks=[]), list[str](), action=_FINISH)
     lines = [f"{task.slot}{f' ({why})' if why else ''}" for task, why in waiting.items()]
     message = f"these tasks do not run again after {seconds:g} s: {', '.join(lines)}"
     if any(task.is_held for task in waiting):

@@ -14,6 +14,7 @@ from typing import Any
 from provision.access import units
 from provision.access.swarm import Member, answering_manager, members
 from provision.access.view import NoAnswer, Node
+from provision.agent import restart as agent
 from provision.agent.spec import FALSE_WORDS
 from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
@@ -35,7 +36,6 @@ from provision.cluster.swarm.comeback import (
     Returning,
     bring_back,
     interrupted,
-    on_node,
 )
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
@@ -305,7 +305,9 @@ def _record(
         "node": own.swarm["NodeID"] if manager else "",
         "tasks": [asdict(task) for task in returning],
     }
-    on_node(operation.view, node, "begin", swarm, [fate.task.id for fate in staying])
+    operation.view.call(
+        node, agent.begin, swarm, [fate.task.id for fate in staying], action="record its restart"
+    )
 
 
 def _take_out(
@@ -379,7 +381,7 @@ def _explain_state(operation: Operation, node: Node) -> Iterator[None]:
 def _unfinished_state(operation: Operation, node: Node) -> str:
     """Return which nodes a failed restart has left drained or paused, or ""."""
     with suppress(NoAnswer):
-        if not on_node(operation.view, node, "read"):
+        if not operation.view.call(node, agent.read, action="record its restart"):
             return ""
     try:
         entries = members(operation.view, answering_manager(operation.view))

@@ -106,7 +106,7 @@ class AwaitChecks(Action[Operation]):
         view = replace(operation.view, nodes=nodes, is_lasting=lambda _, name: name in self.ignored)
         for check in self.checks:
             operation.progress(f"waiting: {check.description}")
-            findings = check.settle(view, SETTLE_TIMEOUT)
+            findings = check.settle(view, SETTLE_TIMEOUT, tolerant=True)
             if lines := "".join(f"\n  {f}" for f in findings if f.node not in self.ignored):
                 raise MachineError(
                     f"the cluster has not recovered {SETTLE_TIMEOUT:g} s after the restart:{lines}",

@@ -32,9 +32,8 @@ from provision.cluster.swarm.placement import look_at
 from provision.cluster.swarm.restart_steps import Maintain
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
-
-UPGRADE_LABEL = "provision.upgrade"
-"""The label that marks a node during its upgrade."""
+from provision.verify.checks import deliberate
+from provision.verify.checks.swarm import UPGRADE_LABEL as UPGRADE_LABEL
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +102,9 @@ def swarm_steps(
     if not (entries := {u.entry.name: u.entry for u in rows if u.changes or u.is_started}):
         operation.progress("all nodes have the latest version of their Docker packages")
         return []
+    for row in (row for row in rows if row.changes):  # apt would fail only after the drain.
+        node, packages = operation.cluster.node(row.entry.name), [c.name for c in row.changes]
+        deliberate.refuse(list(deliberate.held_packages(operation.view, node, packages)))
     snapshot, steps = observe(operation, [u.entry.name for u in rows if u.is_started]), []
     retry = "`provision swarm upgrade`"
     for name in in_order(entries, snapshot.survey, snapshot.interrupted):

@@ -25,7 +25,11 @@ def stanza(name, version, more):
 @pytest.fixture
 def root(tmp_path, monkeypatch):
     states = dict.fromkeys(INSTALLED, "install ok installed")
-    states |= {"held": "hold ok installed", "interrupted": "install ok unpacked"}
+    states |= {
+        "held": "hold ok installed",
+        "runc": "hold ok installed",
+        "interrupted": "install ok unpacked",
+    }
     offers = "".join(
         stanza(n, 2, f"Depends: {DEPENDENCIES.get(n, '')}\nFilename: {n}.deb\nSize: 1")
         for n in (*INSTALLED, "kernel-2")
@@ -84,6 +88,7 @@ def test_the_installation_outlives_the_agent(root, monkeypatch):
         subprocess.Popen([sys.executable, "-c", program, root / "pins"], process_group=0) as agent,
         (root / "pipe").open("w"),
     ):
+        eventually(lambda: len(list(process._descendants(agent.pid))) < 2, "the shell has ended")
         process.kill_tree(agent.pid)
         agent.wait()
     eventually((root / "finished").exists, "apt has finished")

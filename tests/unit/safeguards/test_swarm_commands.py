@@ -26,6 +26,9 @@ def test_a_dry_run_refuses_what_the_command_refuses(lab, monkeypatch, option):
     lab.refuse(f"swarm backup new --node 2 {option}", "is not a manager")
     lab.refuse(f"swarm backup file/new {option}", "cannot write")
     lab.refuse(f"swarm upgrade {option}", "no other node can run these tasks: shop_web.1", 1)
+    lab[2].write("held", "docker.io")
+    lab.refuse(f"swarm upgrade --force {option}", "holds the version of docker.io")
+    lab[2].write("held", "curl")
     lab.failing_checks = ["swarm.nodes"]
     lab.refuse(f"swarm upgrade --force {option}", "unhealthy", 1)
     lab.refuse(f"swarm rotate-ca {option}", "unhealthy", 1)
