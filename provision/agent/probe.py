@@ -159,13 +159,6 @@ def lacks_rules(file: str, table: str) -> bool:
         return True
 
 
-def restart(step: str, arguments: List[Any]) -> Any:
-    """Run a step of a restart of Docker. See ``provision.agent.restart``."""
-    from provision.agent.restart import STEPS
-
-    return STEPS[step](*arguments)
-
-
 def data(step: str, arguments: List[Any]) -> Any:
     """Examine or mark the data of services. See ``provision.agent.data``."""
     from provision.agent.data_staging import STEPS
@@ -186,7 +179,7 @@ def call(module: str, function: str, arguments: List[Any]) -> Any:
 
 
 PROBES: Dict[str, Callable[..., Any]] = {
-    function.__name__: function for function in (restart, data, health, call)
+    function.__name__: function for function in (data, health, call)
 }
 
 SPEC = Spec(

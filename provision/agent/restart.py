@@ -11,7 +11,7 @@ import json
 import os
 import re
 import time
-from typing import Any, Callable, Dict, List, Mapping, Optional
+from typing import Any, Dict, List, Mapping, Optional
 
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.task import ModuleFailed
@@ -200,8 +200,3 @@ def write_file(path: str, text: str) -> None:
         file.flush()
         os.fsync(file.fileno())
     os.replace(path + ".new", path)
-
-
-STEPS: Dict[str, Callable[..., Any]] = {
-    step.__name__: step for step in (read, begin, start_containers, hand_over, end)
-}

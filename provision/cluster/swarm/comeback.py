@@ -54,11 +54,6 @@ class Returning:
         return Slot(self.service, self.service_id, self.number)
 
 
-def on_node(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
-    """Call a function of ``provision.agent.restart`` on a node. Raises NoAnswer."""
-    return view.probe(node, "restart", step, arguments, action="prepare or finish its restart")
-
-
 def restart_docker(operation: Operation, node: Node) -> None:
     """Restart the Engine of a node that is out of service. Raises MachineError."""
     # Docker's unit allows only three starts per minute, and reset-failed clears that count.

@@ -4,7 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from provision.cluster.nodes import resize
+from provision.cluster.operation import Operation
 from provision.cluster.swarm import autolock
+from provision.errors import MachineError
 
 
 def outdate(lab, *numbers):
@@ -70,4 +73,21 @@ def test_the_upgrade_of_a_machine_keeps_a_service_with_its_data(lab):
     outdate(lab, 3)
     with lab.at("play docker_upgrade", lab[3].restart_engine):
         lab.run("machine upgrade lab-node-3")
+    assert lab.place("plain") == 3
+
+
+def test_machines_restart_for_a_new_size_until_a_further_check_fails(lab):
+    lab.create_service("plain", "files")
+    lab.failing_checks, lines = ["swarm.write"], []
+
+    def progress(line):
+        lines.append(line)
+        lab.failing_checks += ["swarm.nodes"] * (line == "note: lab-node-3: resized")
+
+    with (
+        Operation.open(lab.store.root, "lab", progress=progress) as operation,
+        pytest.raises(MachineError, match="has not recovered"),
+    ):
+        resize.apply_with_restarts(operation, list(lab.machines), new=[], wait=20)
+    assert [line[:10] for line in lines if "shutting down" in line] == ["lab-node-2", "lab-node-3"]
     assert lab.place("plain") == 3
