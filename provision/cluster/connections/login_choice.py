@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from provision import grouping
 from provision.cluster.cluster import Cluster
-from provision.errors import ProvisionError, UsageError
+from provision.errors import LoginRefused, ProvisionError, UsageError
 from provision.machines.store import ClusterStore
 from provision.threads import ThreadPool
 from provision.transport.pool import SessionPool
@@ -20,11 +20,6 @@ _LOGINS = {"docker": ("root", "provision"), "vagrant": ("root", "vagrant", "prov
 """The users who have the cluster's key and may become root, by driver."""
 
 
-def is_refusal(problem: str) -> bool:
-    """Return whether a connection has failed because of the user, and not of the network."""
-    return "permission denied" in problem.lower()
-
-
 def use_working(cluster: Cluster, sessions: Sessions, names: Iterable[str]) -> list[str]:
     """Give nodes that refuse their login another one, and return their names. Save nothing."""
 
@@ -33,7 +28,7 @@ def use_working(cluster: Cluster, sessions: Sessions, names: Iterable[str]) -> l
         try:
             sessions.get(cluster.target(name), Become())
         except ProvisionError as error:
-            for user in _logins(cluster, name) if is_refusal(error.message) else ():
+            for user in _logins(cluster, name) if isinstance(error, LoginRefused) else ():
                 if user != present and not _problem(cluster, sessions, name, user):
                     return user
         return None

@@ -272,16 +272,16 @@ def stream(
         failure = login_error(cluster, node, error_text)
         message, hint = failure.message, failure.hint
     elif root and (refusal := _root_refusal(error_text)):
-        raise RootRefused(f"cannot become root: {refusal[0]}", host=node, hint=refusal[1])
+        raise RootRefused(f"cannot become root: {refusal.reason}", host=node, hint=refusal.hint)
     raise MachineError(message or f"exit code {code}", host=node, hint=hint)
 
 
-def _root_refusal(errors: str) -> tuple[str, str] | None:
+def _root_refusal(errors: str) -> become.Refusal | None:
     if not become.own_error(errors):
         return None
     # After a wrong password, sudo also complains that it got none for the next attempt.
     wrong_password = re.search(become.WRONG_PASSWORD, errors)
-    return become.refusal(wrong_password[0] if wrong_password else errors)
+    return become.explain(wrong_password[0] if wrong_password else errors)
 
 
 def login_error(cluster: Cluster, node: str, errors: str) -> Unreachable:
