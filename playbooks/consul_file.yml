@@ -1,5 +1,5 @@
 ---
-# `provision consul upgrade --file` runs this playbook on one node, to learn the version of the file. It installs nothing.
+# Copy `consul_file` to the nodes, and check that it runs there and has the requested version. This installs nothing.
 - name: Read the version of Consul's file
   hosts: consul_servers:consul_clients
   gather_subset: [min]

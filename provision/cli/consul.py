@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,16 +11,9 @@ import click
 
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import (
-    change_cluster,
-    consent,
-    gated,
-    open_cluster,
-    single_step,
-)
+from provision.cli.operation import change_cluster, consent, gated, open_cluster
 from provision.cli.output import table
 from provision.cluster.act.steps import Step
-from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 
 if TYPE_CHECKING:
@@ -212,25 +204,14 @@ def restore(ctx: click.Context, /, file: Path, yes: bool) -> None:
     cluster's directory before it replaces it. FILE can come from another cluster. In that case,
     this cluster's ACL tokens are added to the restored state, so they keep working.
     """
-    from provision.cluster.consul.backup import describe
-    from provision.cluster.consul.backup import restore as restore_snapshot
+    from provision.cluster.consul.backup import plan_restore
     from provision.cluster.operation import ConsulOperation
 
     name = settings(ctx).cluster
 
     def plan(operation: ConsulOperation) -> list[Step]:
         question = f"Replace the whole Consul state of cluster '{name}' with this?"
-        run = partial(restore_snapshot, operation, file)
-        return [
-            Step(
-                f"save Consul's state, and restore {file}",
-                run,
-                [Effect("replace", "Consul's", "state")],
-                describe(operation, file),
-                question,
-                repairs=True,
-            )
-        ]
+        return [action.bound(operation, question) for action in plan_restore(operation, file)]
 
     change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     click.echo(f"restored {file} to cluster {name}")
@@ -253,12 +234,11 @@ def rotate(ctx: click.Context, /, secret: str, authority: bool) -> None:
 
     if authority and secret != "certs":
         raise UsageError(f"--authority cannot be used with '{secret}', only with 'certs'")
-    plans = {
-        "gossip": single_step("replace Consul's gossip key", rotation.gossip),
-        "tokens": single_step("replace Consul's tokens", rotation.tokens),
-        "certs": single_step("replace Consul's certificates", rotation.certs, authority=authority),
-    }
-    change_cluster(ctx, ConsulOperation, plans[secret])
+
+    def plan(operation: ConsulOperation) -> list[Step]:
+        return [a.bound(operation) for a in rotation.plan(operation, secret, authority=authority)]
+
+    change_cluster(ctx, ConsulOperation, plan)
     click.echo(f"cluster {settings(ctx).cluster}: {secret} rotated")
 
 
@@ -284,7 +264,8 @@ def upgrade(
 
     Downgrades are refused, and so are upgrades that HashiCorp does not support in one step.
     """
-    from provision.cluster.consul.upgrade import upgrade as upgrade_nodes
+    from provision.cluster.consul import plans
+    from provision.cluster.consul.upgrade import observe
     from provision.cluster.operation import ConsulOperation
 
     if not (version or file):
@@ -298,10 +279,11 @@ def upgrade(
     variables |= {"consul_version": version} if version else {}
     variables |= {"consul_release_url": mirror} if mirror else {}
     variables |= {"consul_file": str(file.absolute())} if file else {}
-    description = f"take a snapshot, and install Consul {file or version} on one node at a time"
-    versions = change_cluster(
-        ctx, ConsulOperation, single_step(description, upgrade_nodes, variables)
-    )
+
+    def plan(operation: ConsulOperation) -> list[Step]:
+        return [a.bound(operation) for a in plans.upgrade(observe(operation, variables), variables)]
+
+    versions = change_cluster(ctx, ConsulOperation, plan)
     table(("NODE", "CONSUL"), list(versions.items()))
 
 

@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 import click
 
 from provision.cli.context import common_options, complete_nodes
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import (
-    change_cluster,
-    consent,
-    gated,
-)
+from provision.cli.operation import change_cluster, consent, gated
 from provision.cli.output import steps
 from provision.cluster.act.steps import Step
-from provision.cluster.survey.changes import Effect
 
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -40,22 +33,12 @@ def consul(ctx: click.Context, /, yes: bool) -> None:
 
     Use this when the other servers are permanently lost. Refuses while there is a quorum.
     """
-    from provision.cluster.consul.recover import assess, recover
+    from provision.cluster.consul import plans, recover
     from provision.cluster.operation import ConsulOperation
 
     def plan(operation: ConsulOperation) -> list[Step]:
-        loss = assess(operation)
-        run = partial(recover, operation, loss)
-        return [
-            Step(
-                "form Consul from the remaining servers",
-                run,
-                [Effect("replace", "Consul's", "servers")],
-                loss.lines(),
-                "Continue?",
-                repairs=True,
-            )
-        ]
+        actions = plans.recovery(recover.observe(operation))
+        return [action.bound(operation, "Continue?") for action in actions]
 
     change_cluster(ctx, ConsulOperation, plan, consent=consent(yes=yes))
     steps(
@@ -86,21 +69,12 @@ def swarm(ctx: click.Context, /, node: str | None, yes: bool) -> None:
     cluster's directory. Other remaining managers leave, and join again with `provision bootstrap`.
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.recover import assess, recover
+    from provision.cluster.swarm import recover, recovery_plan
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        loss = assess(operation, operation.cluster.node(node) if node else None)
-        run = partial(recover, operation, loss)
-        return [
-            Step(
-                f"make {loss.kept.node.name} the only manager",
-                run,
-                [Effect("replace", "the swarm's", "managers")],
-                loss.lines(),
-                "Continue?",
-                repairs=True,
-            )
-        ]
+        name = operation.cluster.node(node).name if node else ""
+        actions = recovery_plan.recovery(recover.observe(operation), name)
+        return [action.bound(operation, "Continue?") for action in actions]
 
     change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps(
@@ -124,21 +98,12 @@ def manager(ctx: click.Context, /, node: str, yes: bool) -> None:
     containers are removed. Refuses if it belongs to the recovered swarm, or to an unrelated one.
     """
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.recover import reset_discarded_manager
+    from provision.cluster.swarm import recover, recovery_plan
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        target = operation.cluster.node(node)
-        run = partial(reset_discarded_manager, operation, target)
+        returned = recover.observe_returned(operation, operation.cluster.node(node))
         question = f"Discard the swarm state on {node}?"
-        return [
-            Step(
-                f"let {target.name} leave the old swarm",
-                run,
-                [Effect("delete", "the swarm's", "state", target.name)],
-                question=question,
-                repairs=True,
-            )
-        ]
+        return [action.bound(operation, question) for action in recovery_plan.reset(returned)]
 
     change_cluster(ctx, SwarmOperation, plan, complete=False, consent=consent(yes=yes))
     steps([("provision bootstrap swarm", "join it to the swarm")])

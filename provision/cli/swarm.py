@@ -19,10 +19,9 @@ from provision.cli.operation import (
     open_cluster,
     open_operation,
 )
-from provision.cli.output import progress, steps, table
+from provision.cli.output import steps, table
 from provision.cli.vault_passwords import vault_from, vault_options
 from provision.cluster.act.steps import Action, Step, describe
-from provision.cluster.survey.changes import Effect
 
 role_argument = click.argument(
     "role", type=click.Choice(["worker", "manager", "both"]), default="both"
@@ -291,32 +290,18 @@ def restore(
 
     Tasks start on the nodes that have their volumes; the command names those that cannot.
     """
-    from provision.cluster.images.push import copy_to_new_nodes
+    from provision.cluster.images.steps import CopyImages
     from provision.cluster.operation import SwarmOperation
     from provision.cluster.swarm.backup import read_backup
     from provision.cluster.swarm.restore import prepare
-    from provision.cluster.swarm.restore import restore as restore_swarm
 
     archive = read_backup(
         file, vault_from(vault_files, vault_ids, ask_vault_pass, trust_folder=False)
     )
 
     def plan(operation: SwarmOperation) -> list[Step]:
-        restoration = prepare(operation, archive, operation.cluster.node(node) if node else None)
-        run = partial(restore_swarm, operation, archive, restoration)
-        return [
-            Step(
-                f"restore {file}",
-                run,
-                [Effect("replace", "the swarm's", "state")],
-                restoration.lines(),
-                "Restore this backup?",
-                repairs=True,
-            ),
-            Step(
-                "copy images to the nodes", partial(copy_to_new_nodes, operation.cluster, progress)
-            ),
-        ]
+        actions = prepare(operation, archive, operation.cluster.node(node) if node else None)
+        return [a.bound(operation, "Restore this backup?") for a in (*actions, CopyImages())]
 
     change_cluster(ctx, SwarmOperation, plan, consent=consent(yes=yes))
     steps([("provision verify", "check that the cluster works")])

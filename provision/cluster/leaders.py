@@ -14,8 +14,7 @@ from provision.verify.checks import consul_api
 def consul_leader(view: ClusterView, source: Node) -> Node | None:
     servers = {hostport.join(server.address, CONSUL_RPC): server for server in view.servers}
     with suppress(NoAnswer):
-        address = consul_api.json(view, source, "/v1/status/leader", action="ask for the leader")
-        return servers.get(str(address))
+        return servers.get(consul_api.leader(view, source))
     return None
 
 

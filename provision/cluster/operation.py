@@ -30,6 +30,11 @@ PRECHECK_TIMEOUT = 20.0
 leader may need 8 s to connect to a manager that has restarted."""
 
 
+def all_checks(cluster: Cluster) -> Sequence[Check]:
+    """Return the checks that pass if Consul and the swarm are healthy."""
+    return (*(consul.checks(cluster.consul) if cluster.has_consul else ()), *swarm.CHECKS)
+
+
 @contextmanager
 def convert_no_answer() -> Iterator[None]:
     """Convert NoAnswer, which checks raise, to an error for the user.
@@ -114,8 +119,7 @@ class Operation:
 
     def checks(self) -> Sequence[Check]:
         """Return the checks that pass if the subject is healthy."""
-        consul_checks = consul.checks(self.cluster.consul) if self.cluster.has_consul else ()
-        return (*consul_checks, *swarm.CHECKS)
+        return all_checks(self.cluster)
 
     def play(
         self, playbook: str, variables: Mapping[str, Any] | None = None, limit: Sequence[str] = ()
@@ -170,7 +174,7 @@ class Operation:
             MachineError: a check still fails.
         """
         for check in self.checks() if checks is None else checks:
-            if findings := check.settle(self.view, SETTLE_TIMEOUT):
+            if findings := check.settle(self.view, SETTLE_TIMEOUT, tolerant=True):
                 lines = "".join(f"\n  {finding}" for finding in findings)
                 raise MachineError(
                     f"{self.subject} is still unhealthy after {SETTLE_TIMEOUT:g} s:{lines}"

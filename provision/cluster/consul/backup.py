@@ -6,19 +6,29 @@ https://developer.hashicorp.com/consul/api-docs/snapshot
 from __future__ import annotations
 
 import shlex
+from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
-from provision import hostport
+from provision.access import units
 from provision.access.view import Node
+from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
+from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.connections import node_ssh
 from provision.cluster.consul.access import FIND_PROGRAM, find
-from provision.cluster.consul.reconcile import reconcile, record_issuer, summary
+from provision.cluster.consul.reconcile import (
+    Reconcile,
+    record_issuer,
+    restarts,
+)
 from provision.cluster.consul.snapshot import origin_of
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
+from provision.cluster.leaders import consul_leader
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
+from provision.cluster.survey.changes import Effect
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.waiting import attempts
@@ -101,22 +111,9 @@ def inspect(cluster: Cluster, file: Path) -> str:
     return _run(cluster, find(cluster, None), _INSPECT_SCRIPT, content).decode()
 
 
-def describe(operation: ConsulOperation, file: Path) -> list[str]:
-    """Return the output of ``inspect``, followed by the date and the origin of a snapshot.
-
-    Raises:
-        UsageError: the file cannot be read.
-        MachineError: the file is not a complete snapshot, or Consul has no leader.
-    """
-    cluster, origin = operation.cluster, origin_of(file)
-    lines = inspect(cluster, file).strip().splitlines()
-    operation.require([consul.leader])
-    path, action = "/v1/operator/raft/configuration", "list Consul's raft peers"
-    peers = consul_api.json(operation.view, find(cluster, None), path, action=action)["Servers"]
-    return [*lines, *origin.lines(cluster.name, [peer["ID"] for peer in peers])]
-
-
-def restore(operation: ConsulOperation, file: Path) -> None:
+def plan_restore(
+    operation: ConsulOperation, file: Path, *, with_origin: bool = True
+) -> list[Action[Operation]]:
     """Save Consul's state in the cluster's directory, then replace it with that of a snapshot.
 
     If the snapshot is from another cluster, this cluster's tokens are added to it, and this
@@ -124,59 +121,113 @@ def restore(operation: ConsulOperation, file: Path) -> None:
 
     Raises:
         UsageError: the file cannot be read.
-        MachineError: the file is not a complete snapshot, Consul refuses it, or Consul is not
-            healthy afterwards.
+        MachineError: the file is not a complete snapshot, or Consul is not healthy.
     """
-    cluster = operation.cluster
-    inspect(cluster, file)
+    cluster, view, origin = operation.cluster, operation.view, with_origin and origin_of(file)
+    server, lines = find(cluster, None), inspect(cluster, file).strip().splitlines()
     operation.require([consul.leader, consul.autopilot])
-    server = find(cluster, None)
-    previous = new_file(cluster)
-    try:
-        save(cluster, previous)
-    except MachineError as error:
-        raise MachineError(
-            f"cannot save Consul's current state, so nothing was restored: {error.message}",
-            host=server.name,
-            hint="run `provision status` to see why, then run the same command again",
-        ) from error
-    undo = shlex.join(["provision", "--cluster", cluster.name, "consul", "restore", str(previous)])
-    operation.progress(f"saved the current state; to go back, run `{undo}`")
-    record_issuer(operation.view, server)
-    _run(cluster, server, _RESTORE_SCRIPT, _curl_header(cluster) + file.read_bytes())
-    operation.progress("restored the snapshot; updating tokens and agents")
-    if cluster.consul is not None:
-        if not _knows_token(operation, server):
-            _create_management_token(operation, server)
-        operation.play("consul_tokens")
-    for line in summary(reconcile(operation.view, server)):
-        operation.progress(f"repaired: {line}")
-    operation.play("consul")
-    operation.settle()
+    if origin:
+        path, action = "/v1/operator/raft/configuration", "list Consul's raft peers"
+        peers = consul_api.json(view, server, path, action=action)["Servers"]
+        lines += origin.lines(cluster.name, [peer["ID"] for peer in peers])
+    tokens = RunPlaybook("consul_tokens", "add this cluster's other tokens")
+    outdated = restarts(view.nodes, "if its settings or tokens differ")
+    return [
+        SaveSnapshot("restored"),
+        RestoreSnapshot(server, file, lines),
+        *([AddManagementToken(server), tokens] if cluster.consul else []),
+        Reconcile(server, view.nodes),
+        RunPlaybook("consul", "configure the agents", expected=outdated),
+        AwaitHealthy("consul"),
+    ]
 
 
-def _knows_token(operation: ConsulOperation, server: Node) -> bool:
-    """Return whether Consul accepts this cluster's management token."""
-    return consul_api.request(operation.view, server, "/v1/acl/token/self").status == 200
+def restore(operation: ConsulOperation, file: Path) -> None:
+    """Run the steps as part of a rebuild, whose machines did not exist when it was approved."""
+    for step in plan_restore(operation, file, with_origin=False):
+        step.run(operation)
 
 
-def _create_management_token(operation: ConsulOperation, server: Node) -> None:
+@dataclass(frozen=True, slots=True)
+class SaveSnapshot(Action[Operation]):
+    """Keep a way back before Consul is ``restored`` or ``upgraded``."""
+
+    change: str
+
+    def describe(self) -> str:
+        return "save Consul's state in the cluster's directory"
+
+    def run(self, operation: Operation, /) -> None:
+        cluster, file = operation.cluster, new_file(operation.cluster)
+        try:
+            save(cluster, file)
+        except MachineError as error:
+            raise MachineError(
+                f"cannot save Consul's current state, so nothing was {self.change}: "
+                + error.message,
+                host=error.host,
+                hint="run `provision status` to see why, then run the same command again",
+            ) from error
+        undo = shlex.join(["provision", "--cluster", cluster.name, "consul", "restore", str(file)])
+        operation.progress(
+            f"saved the current state; to go back, run `{undo}`"
+            if self.change == "restored"
+            else f"saved a snapshot in {file}"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreSnapshot(Action[Operation]):
+    server: Node
+    file: Path
+    summary: Sequence[str]
+
+    repairs = True
+
+    def describe(self) -> str:
+        return f"restore {self.file}"
+
+    def details(self) -> Sequence[str]:
+        return self.summary
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("replace", "Consul's", "state")]
+
+    def run(self, operation: Operation, /) -> None:
+        cluster = operation.cluster
+        record_issuer(operation.view, self.server)
+        _run(cluster, self.server, _RESTORE_SCRIPT, _curl_header(cluster) + self.file.read_bytes())
+        operation.progress("restored the snapshot; updating tokens and agents")
+
+
+@dataclass(frozen=True, slots=True)
+class AddManagementToken(Action[Operation]):
     """Restart the leader, because Consul creates the configured token after an election."""
-    view = operation.view
-    if findings := consul.leader.settle(view, SETTLE_TIMEOUT):
-        raise MachineError(
-            "; ".join(map(str, findings)),
-            hint="run `journalctl -u consul` on the servers to see why",
-        )
-    address = consul_api.json(view, server, "/v1/status/leader", action="ask for the Consul leader")
-    for candidate in view.servers:
-        if hostport.join(candidate.address, 8300) == address:
-            operation.run(candidate, "systemctl restart consul")
-    if not any(_knows_token(operation, server) for _ in attempts(SETTLE_TIMEOUT)):
-        raise MachineError(
-            "Consul does not accept the cluster's management token after the restore",
-            hint="run `journalctl -u consul` on the servers to see why",
-        )
+
+    server: Node
+
+    def describe(self) -> str:
+        return "add this cluster's management token"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("restart", "Consul's", "leader", details="if the snapshot has other tokens")]
+
+    def run(self, operation: Operation, /) -> None:
+        view, hint = operation.view, "run `journalctl -u consul` on the servers to see why"
+
+        def is_accepted() -> bool:
+            return consul_api.request(view, self.server, "/v1/acl/token/self").status == 200
+
+        if is_accepted():
+            return
+        if findings := consul.leader.settle(view, SETTLE_TIMEOUT):
+            raise MachineError("; ".join(map(str, findings)), hint=hint)
+        if leader := consul_leader(view, self.server):
+            units.restart(view, leader, "consul")
+        if not any(is_accepted() for _ in attempts(SETTLE_TIMEOUT)):
+            raise MachineError(
+                "Consul does not accept the cluster's management token after the restore", hint=hint
+            )
 
 
 def _curl_header(cluster: Cluster) -> bytes:

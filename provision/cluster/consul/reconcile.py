@@ -7,12 +7,15 @@ starts; with the old one, it works only until its connection to a server ends.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from provision import grouping
+from provision.access import units
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.cluster.operation import SETTLE_TIMEOUT
+from provision.cluster.act.steps import Action
+from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.survey.changes import Effect
 from provision.errors import MachineError
 from provision.verify.checks import consul_api
 from provision.verify.checks.consul_catalog import OTHER_ID, read_mismatches
@@ -26,7 +29,6 @@ _ISSUER_FILE = "/run/consul/issuer"
 systemd removes the file when the agent stops."""
 
 _ROOTS = "/v1/connect/ca/roots"
-_RESTART_SCRIPT = "consul validate /etc/consul.d >/dev/null && systemctl restart consul"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +60,7 @@ def record_issuer(view: ClusterView, server: Node) -> None:
 
         def record(node: Node) -> Sequence[Finding]:
             # This fails if the agent is stopped, which then has no certificate.
-            view.run(node, "sh", "-Cc", f"cat >{_ISSUER_FILE}", stdin=roots["ActiveRootID"])
+            view.run(node, "dd", f"of={_ISSUER_FILE}", "conv=excl", stdin=roots["ActiveRootID"])
             return ()
 
         view.for_each(clients, record)
@@ -116,6 +118,36 @@ def reconcile(
     )
 
 
+def restarts(nodes: Iterable[Node], condition: str = "") -> list[Effect]:
+    """Return the effects of restarting Consul on nodes."""
+    return [Effect("restart", "Consul's", "agent", node.name, condition) for node in nodes]
+
+
+@dataclass(frozen=True, slots=True)
+class Reconcile(Action[Operation]):
+    """See ``reconcile``. With ``only_warns``, a failure does not fail the command."""
+
+    server: Node
+    nodes: Sequence[Node]
+    only_warns: bool = False
+
+    def describe(self) -> str:
+        return "make Consul's catalog agree with its agents"
+
+    def effects(self) -> Sequence[Effect]:
+        clients = (node for node in self.nodes if node.consul == "client")
+        return restarts(clients, "if it needs a new certificate")
+
+    def run(self, operation: Operation, /) -> None:
+        try:
+            for line in summary(reconcile(operation.view, self.server)):
+                operation.progress(f"repaired: {line}")
+        except MachineError as error:
+            if not self.only_warns:
+                raise
+            operation.progress(f"warning: {error.message}; {error.hint}")
+
+
 def summary(findings: Sequence[Finding]) -> list[str]:
     """Return one line per kind of problem."""
     names: dict[str, list[str]] = {}
@@ -160,7 +192,8 @@ def _restart(view: ClusterView, names: Collection[str]) -> None:
     for node in view.nodes:
         if node.name in names:
             try:
-                view.output(node, "sh", "-c", _RESTART_SCRIPT, action="restart Consul")
+                view.output(node, "consul", "validate", "/etc/consul.d", action="restart Consul")
+                units.restart(view, node, "consul")
             except NoAnswer as error:
                 raise MachineError(
                     str(error),

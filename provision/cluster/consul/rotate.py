@@ -6,13 +6,18 @@ The old secrets stay valid until all nodes have the new ones.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum
 from typing import Any, TypeVar
 
 from provision.access.view import NoAnswer, Node
+from provision.cluster.act.steps import Action
 from provision.cluster.cluster import ACL_SEED, GOSSIP_KEY, new_secret
+from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
+from provision.cluster.consul.reconcile import restarts
 from provision.cluster.credentials import certificates as x509
 from provision.cluster.credentials import consul_tls
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api, consul_security
 from provision.waiting import attempts
@@ -23,101 +28,132 @@ _ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 """The token of anonymous requests. It cannot be removed."""
 
 
-def gossip(operation: ConsulOperation) -> None:
-    """Install a new gossip key on all nodes, use it, and remove the old one.
-
-    https://developer.hashicorp.com/consul/api-docs/operator/keyring
-    """
-    # A node that does not answer would not get the new key, and could not join again.
-    operation.require([consul.leader, consul.members])
-    store, server = operation.cluster.store, operation.view.servers[0]
-    new_key = new_secret()
-    _change_keyring(operation, server, "POST", new_key)
-    operation.progress("installed the new gossip key")
-    _wait_for_key(operation, server, new_key)
-    store.write_secrets({**store.read_secrets(), GOSSIP_KEY: new_key})
-    _change_keyring(operation, server, "PUT", new_key)
-    operation.progress("all nodes use the new gossip key")
-    operation.play("consul")
-    for old_key in sorted(_keys(operation, server) - {new_key}):
-        _change_keyring(operation, server, "DELETE", old_key)
-    operation.progress("removed the old gossip key")
-    operation.settle()
-
-
-def tokens(operation: ConsulOperation) -> None:
-    """Replace the tokens of all agents and of the operator.
+def plan(
+    operation: ConsulOperation, secret: str, *, authority: bool = False
+) -> list[Action[Operation]]:
+    """Replace ``gossip``, ``tokens`` or ``certs``, and with ``authority`` also their issuer.
 
     Raises:
-        UsageError: Consul has no ACLs in this cluster.
+        UsageError: Consul has no TLS and ACLs in this cluster.
+        MachineError: Consul is not healthy.
     """
-    if operation.cluster.consul is None:
-        raise UsageError("this cluster's Consul has no ACLs, so there are no tokens")
-    operation.require(consul.checks(operation.cluster.consul))
-    store = operation.cluster.store
-    new_seed = new_secret()
-    authority = operation.cluster.consul.management
-    operation.play(
-        "consul_tokens", {"consul_acl_seed": new_seed, "consul_authority_token": authority}
-    )
-    operation.progress("created new tokens")
-    store.write_secrets({**store.read_secrets(), ACL_SEED: new_seed})
-    operation.play("consul")
-    operation.progress("all agents use the new tokens; removed the old ones")
-    operation.settle()
-
-
-def certs(operation: ConsulOperation, *, authority: bool = False) -> None:
-    """Issue new certificates for all servers and the operator.
-
-    Parameters:
-        authority: create a new certificate authority as well. All nodes trust both authorities
-            while the certificates are replaced.
-
-    Raises:
-        UsageError: Consul has no TLS in this cluster.
-    """
-    cluster = operation.cluster
-    if cluster.consul is None:
-        raise UsageError("this cluster's Consul has no TLS, so there are no certificates")
-    expiring = (consul_security.https, consul_security.authority)
-    if any(finding.is_final for check in expiring for finding in check.findings(operation.view)):
-        consul_tls.ensure(cluster)  # Consul cannot be healthy with these certificates.
-        operation.play("consul")
-    operation.require(consul.checks(cluster.consul))
-    store, files = cluster.store, consul_tls.files_of(cluster.store)
+    view, healthy = operation.view, AwaitHealthy("consul")
+    effects = restarts(view.nodes, "one at a time, if its settings change")
+    apply = RunPlaybook("consul", "configure the agents", expected=effects)
+    if secret == "gossip":
+        # A node that does not answer would not get the new key, and could not join again.
+        operation.require([consul.leader, consul.members])
+        return [AddGossipKey(), apply, RemoveOldGossipKeys(), healthy]
+    if view.consul is None:
+        feature, secrets = ("ACLs", "tokens") if secret == "tokens" else ("TLS", "certificates")
+        raise UsageError(f"this cluster's Consul has no {feature}, so there are no {secrets}")
+    expiring = (consul_security.https, consul_security.authority) if secret == "certs" else ()
+    steps: list[Action[Operation]] = []
+    if any(finding.is_final for check in expiring for finding in check.findings(view)):
+        # Consul cannot be healthy with these certificates.
+        steps += [IssueCertificates(), apply, healthy]
+    else:
+        operation.require(operation.checks())
     if not authority:
-        consul_tls.ensure(cluster, renew=True)
-        operation.play("consul")
-        operation.progress("all servers have new certificates")
-        operation.settle()
-        return
-    # The first certificate in ca.pem belongs to the authority that signs. The new authority is
-    # saved in separate files, so that it is reused if the rotation is interrupted and run again.
-    next_authority = files.directory / "next-ca.pem", files.directory / "next-ca-key.pem"
-    new_authority = files.read(next_authority)
-    if new_authority is None:
-        new_authority = x509.new_authority(f"{cluster.name} Consul")
-        files.write(store.write_file, next_authority, new_authority)
-    old_authority = files.read(files.authority)
-    assert old_authority is not None
-    if new_authority.key != old_authority.key:
-        store.write_file(files.authority[0], old_authority.certificate + new_authority.certificate)
-        operation.play("consul")
-        operation.progress("all nodes also trust the new certificate authority")
-        combined = x509.Pair(
-            new_authority.certificate + old_authority.certificate, new_authority.key
-        )
-        files.write(store.write_file, files.authority, combined)
-    consul_tls.ensure(cluster)
-    operation.play("consul")
-    operation.progress("all servers have certificates from the new authority")
-    store.write_file(files.authority[0], new_authority.certificate)
-    operation.play("consul")
-    for path in next_authority:
-        path.unlink()
-    operation.progress("no node trusts the old authority anymore")
-    operation.settle()
+        change = CreateTokens() if secret == "tokens" else IssueCertificates(renew=True)
+        return [*steps, change, apply, healthy]
+    trust, sign, distrust, end = map(ChangeAuthority, Phase)
+    return [*steps, trust, apply, sign, IssueCertificates(), apply, distrust, apply, end, healthy]
+
+
+@dataclass(frozen=True, slots=True)
+class AddGossipKey(Action[Operation]):
+    """See https://developer.hashicorp.com/consul/api-docs/operator/keyring"""
+
+    def describe(self) -> str:
+        return "install a new gossip key on all nodes, and use it"
+
+    def run(self, operation: Operation, /) -> None:
+        store, server, key = operation.cluster.store, operation.view.servers[0], new_secret()
+        _change_keyring(operation, server, "POST", key)
+        operation.progress("installed the new gossip key")
+        _wait_for_key(operation, server, key)
+        store.write_secrets({**store.read_secrets(), GOSSIP_KEY: key})
+        _change_keyring(operation, server, "PUT", key)
+        operation.progress("all nodes use the new gossip key")
+
+
+@dataclass(frozen=True, slots=True)
+class RemoveOldGossipKeys(Action[Operation]):
+    def describe(self) -> str:
+        return "remove the old gossip key"
+
+    def run(self, operation: Operation, /) -> None:
+        server, key = operation.view.servers[0], operation.cluster.store.read_secrets()[GOSSIP_KEY]
+        for old_key in sorted(_keys(operation, server) - {key}):
+            _change_keyring(operation, server, "DELETE", old_key)
+        operation.progress("removed the old gossip key")
+
+
+@dataclass(frozen=True, slots=True)
+class CreateTokens(Action[Operation]):
+    def describe(self) -> str:
+        return "create new tokens; the old ones are removed once all agents have them"
+
+    def run(self, operation: Operation, /) -> None:
+        store, old, seed = operation.cluster.store, operation.cluster.consul, new_secret()
+        assert old is not None
+        variables = {ACL_SEED: seed, "consul_authority_token": old.management}
+        operation.play("consul_tokens", variables)
+        operation.progress("created new tokens")
+        store.write_secrets({**store.read_secrets(), ACL_SEED: seed})
+
+
+@dataclass(frozen=True, slots=True)
+class IssueCertificates(Action[Operation]):
+    renew: bool = False
+
+    def describe(self) -> str:
+        return f"replace {'all' if self.renew else 'the outdated'} certificates of Consul"
+
+    def run(self, operation: Operation, /) -> None:
+        consul_tls.ensure(operation.cluster, renew=self.renew)
+
+
+class Phase(Enum):
+    TRUST = "trust a new certificate authority as well"
+    SIGN = "sign with the new authority"
+    DISTRUST = "stop trusting the old authority"
+    END = "end the rotation of the authority"
+
+
+@dataclass(frozen=True, slots=True)
+class ChangeAuthority(Action[Operation]):
+    """Change ca.pem, whose first certificate belongs to the authority that signs."""
+
+    phase: Phase
+
+    def describe(self) -> str:
+        return self.phase.value
+
+    def run(self, operation: Operation, /) -> None:
+        write = operation.cluster.store.write_file
+        files = consul_tls.files_of(operation.cluster.store)
+        # In separate files, the new authority is reused if the rotation is interrupted.
+        pending = files.directory / "next-ca.pem", files.directory / "next-ca-key.pem"
+        if self.phase is Phase.TRUST and files.read(pending) is None:
+            files.write(write, pending, x509.new_authority(f"{operation.cluster.name} Consul"))
+        old, new = files.read(files.authority), files.read(pending)
+        assert old is not None and new is not None
+        match self.phase:
+            case Phase.TRUST if new.key != old.key:
+                write(files.authority[0], old.certificate + new.certificate)
+            case Phase.SIGN if new.key != old.key:
+                operation.progress("all nodes also trust the new certificate authority")
+                both = new.certificate + old.certificate.replace(new.certificate, "")
+                files.write(write, files.authority, x509.Pair(both, new.key))
+            case Phase.DISTRUST:
+                operation.progress("all servers have certificates from the new authority")
+                write(files.authority[0], new.certificate)
+            case Phase.END:
+                for path in pending:
+                    path.unlink()
+                operation.progress("no node trusts the old authority anymore")
 
 
 def every_secret(operation: ConsulOperation) -> None:
@@ -127,9 +163,9 @@ def every_secret(operation: ConsulOperation) -> None:
     them.
     """
     # Replace the certificates first: without a valid one, the old management token is useless.
-    certs(operation, authority=True)
-    tokens(operation)
-    gossip(operation)
+    for secret in ("certs", "tokens", "gossip"):
+        for step in plan(operation, secret, authority=secret == "certs"):
+            step.run(operation)
     acl_tokens = consul_api.json(
         operation.view, operation.view.servers[0], "/v1/acl/tokens", action="list the ACL tokens"
     )
@@ -143,7 +179,7 @@ def every_secret(operation: ConsulOperation) -> None:
             )
 
 
-def _wait_for_key(operation: ConsulOperation, server: Node, key: str) -> None:
+def _wait_for_key(operation: Operation, server: Node, key: str) -> None:
     if not any(key in _keys(operation, server, everywhere=True) for _ in attempts(SETTLE_TIMEOUT)):
         raise MachineError(
             "some nodes have not accepted the new gossip key; the cluster still uses the old one",
@@ -151,7 +187,7 @@ def _wait_for_key(operation: ConsulOperation, server: Node, key: str) -> None:
         )
 
 
-def _keys(operation: ConsulOperation, server: Node, *, everywhere: bool = False) -> set[str]:
+def _keys(operation: Operation, server: Node, *, everywhere: bool = False) -> set[str]:
     """Return the gossip keys, or with ``everywhere`` only those that all members have."""
     path, action = "/v1/operator/keyring", "list the gossip keys"
     rings: list[dict[str, Any]] = _retry_keyring(
@@ -164,7 +200,7 @@ def _keys(operation: ConsulOperation, server: Node, *, everywhere: bool = False)
     return set.intersection(*keys_of_rings) if everywhere else set.union(*keys_of_rings)
 
 
-def _change_keyring(operation: ConsulOperation, server: Node, verb: str, key: str) -> None:
+def _change_keyring(operation: Operation, server: Node, verb: str, key: str) -> None:
     path, action = "/v1/operator/keyring", "change the gossip keys"
     body = {"Key": key}
     _retry_keyring(

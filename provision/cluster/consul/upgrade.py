@@ -4,45 +4,53 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping
+import zipfile
+import zlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
 
-from provision import hostport
 from provision.access.view import ClusterView, NoAnswer, Node
-from provision.cluster.consul import backup
-from provision.cluster.model.upgrade_path import numbers, require_supported, require_valid
-from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation
+from provision.cluster.act.steps import Action
+from provision.cluster.connections import node_ssh
+from provision.cluster.consul.reconcile import restarts
+from provision.cluster.leaders import consul_leader
+from provision.cluster.model.upgrade_path import numbers, require_valid
+from provision.cluster.operation import SETTLE_TIMEOUT, ConsulOperation, Operation
 from provision.cluster.survey import versions as record
+from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.software import Software, is_consul_unused
 from provision.errors import MachineError, UsageError
 from provision.verify.checks import consul, consul_api
 from provision.verify.checks.versions import consul_version
 from provision.waiting import attempts
 
-_STAGED_PROGRAM = "/usr/local/lib/consul-file/consul"
-"""The program in the role's consul_staging_directory."""
+# Only the program can tell its version. /tmp may forbid running it.
+_TRY_PROGRAM = (
+    'f=$(mktemp -p /usr/local/lib); trap "rm -f $f" EXIT; cat >$f; chmod 700 $f; $f version || true'
+)
 
 
-def upgrade(operation: ConsulOperation, variables: Mapping[str, object]) -> dict[str, str]:
-    """Install and restart Consul on one node after another, and return the version of each node.
+@dataclass(frozen=True, slots=True)
+class Installation:
+    """The version on each node, the leader, and the version of ``consul_file`` if there is one."""
 
-    A snapshot is saved in the cluster's directory first. Nodes that run the requested version or a
-    newer one are skipped, so an interrupted upgrade can be resumed, and nodes that lag behind can
-    catch up step by step. Later nodes get the new version, too.
+    versions: Mapping[Node, str]
+    leader: Node | None = None
+    file_version: str = ""
 
-    Parameters:
-        variables: variables of the role consul, such as consul_source and consul_version.
+
+def observe(operation: ConsulOperation, variables: Mapping[str, object]) -> Installation:
+    """Read the versions of a healthy Consul, and of the file that the role's variables name.
 
     Raises:
-        UsageError: the new version would be a downgrade, or needs upgrades in between, or Consul
-            was never formed.
-        MachineError: Consul is not healthy before the upgrade or after a node was upgraded.
+        UsageError: the version or the file is invalid, or Consul was never formed.
+        MachineError: Consul is not healthy.
     """
-    requested = str(variables.get("consul_version") or "")
-    file = str(variables.get("consul_file") or "")
-    if requested:
+    if requested := str(variables.get("consul_version") or ""):
         require_valid(requested)
     try:
-        operation.require(consul.checks(operation.cluster.consul))
+        operation.require(operation.checks())
     except MachineError:
         if not is_consul_unused(operation.view):
             raise
@@ -52,47 +60,63 @@ def upgrade(operation: ConsulOperation, variables: Mapping[str, object]) -> dict
             "Consul has not been formed yet, so it needs no upgrade",
             hint=f"run `provision up {options}` to install the new version directly",
         ) from None
-    old_versions = versions(operation.view)
-    # The empty version overrides a declared one, which the file does not have to match.
-    variables = {**variables, "consul_version": requested}
-    new_version = requested or (_version_of_file(operation, variables) if file else "")
-    if new_version:
-        older = [v for v in old_versions.values() if numbers(v) < numbers(new_version)]
-        require_supported(older or old_versions.values(), new_version)
-    record.renew(operation.cluster, operation.sessions)
-    nodes = [
-        n
-        for n in _upgrade_order(operation.view)
-        if not new_version
-        or numbers(old_versions[n.name]) < numbers(new_version)
-        or (not requested and numbers(old_versions[n.name]) == numbers(new_version))
-    ]
-    if not nodes:
-        operation.progress(f"all nodes already run {requested}")
-        return old_versions
-    snapshot = backup.new_file(operation.cluster)
-    backup.save(operation.cluster, snapshot)
-    operation.progress(f"saved a snapshot in {snapshot}")
-    for node in nodes:
+    view, file = operation.view, variables.get("consul_file")
+    offered = _version_of_file(operation, Path(str(file))) if file else ""
+    running = {node: consul_version(view, node) for node in view.nodes}
+    return Installation(running, consul_leader(view, view.servers[0]), offered)
+
+
+@dataclass(frozen=True, slots=True)
+class UpgradeAgent(Action[Operation]):
+    node: Node
+    old: str
+    new: str
+    variables: Mapping[str, object] = field(repr=False)
+    is_first: bool
+
+    def describe(self) -> str:
+        return f"upgrade Consul on {self.node.name} from {self.old} to {self.new}"
+
+    def effects(self) -> Sequence[Effect]:
+        return restarts([self.node])
+
+    def run(self, operation: Operation, /) -> None:
+        node, variables, cluster = self.node, self.variables, operation.cluster
         # The role would ignore a version that is older than the cluster's newest.
-        remembered = record.read(operation.cluster.store).get(record.CONSUL, {})
-        own = {"source": "release", **remembered, "version": old_versions[node.name]}
+        remembered = record.read(cluster.store).get(record.CONSUL, {})
+        own = {"source": "release", **remembered, "version": self.old}
         operation.play("consul_upgrade", {**variables, record.CONSUL: own}, limit=[node.name])
-        if node == nodes[0]:  # The source has proven to work.
-            url = str(variables.get("consul_release_url") or "")
-            record.note_upgrade(operation.cluster, new_version, url=url, file=file)
-        record.renew(operation.cluster, operation.sessions)
+        if self.is_first:  # The source has proven to work.
+            url, file = (str(variables.get(f"consul_{n}") or "") for n in ("release_url", "file"))
+            record.note_upgrade(cluster, self.new, url=url, file=file)
+        record.renew(cluster, operation.sessions)
         _wait_until_caught_up(operation.view, node)
         version = consul_version(operation.view, node)
-        operation.progress(f"{node.name}: {old_versions[node.name]} -> {version}")
-        if new_version and numbers(version) != numbers(new_version):
+        operation.progress(f"{node.name}: {self.old} -> {version}")
+        if numbers(version) != numbers(self.new):
             raise MachineError(
-                f"Consul {version} runs instead of {new_version}",
+                f"Consul {version} runs instead of {self.new}",
                 host=node.name,
                 hint="remove other consul programs from the PATH of the node",
             )
-    operation.settle()
-    return versions(operation.view)
+
+
+@dataclass(frozen=True, slots=True)
+class RecordVersions(Action[Operation]):
+    """Show a note, and return the version of Consul on each node."""
+
+    note: str = ""
+
+    disturbs = False
+
+    def describe(self) -> str:
+        return "record the installed versions, which later nodes get"
+
+    def run(self, operation: Operation, /) -> dict[str, str]:
+        record.renew(operation.cluster, operation.sessions)
+        if self.note:
+            operation.progress(self.note)
+        return versions(operation.view)
 
 
 def versions(view: ClusterView) -> dict[str, str]:
@@ -100,21 +124,20 @@ def versions(view: ClusterView) -> dict[str, str]:
     return {node.name: consul_version(view, node) for node in view.nodes}
 
 
-def _version_of_file(operation: ConsulOperation, variables: Mapping[str, object]) -> str:
-    """Return the version of ``consul_file``, which is copied to a node but not installed."""
-    node = operation.view.servers[0]
-    operation.play("consul_file", variables, limit=[node.name])
-    output = operation.run(node, f"{_STAGED_PROGRAM} version")
-    return Software.parse(f"consul={output}").consul.version
-
-
-def _upgrade_order(view: ClusterView) -> list[Node]:
-    address = consul_api.json(
-        view, view.servers[0], "/v1/status/leader", action="ask for the Consul leader"
-    )
-    leader = [server for server in view.servers if hostport.join(server.address, 8300) == address]
-    followers = [server for server in view.servers if server not in leader]
-    return [*followers, *leader, *(node for node in view.nodes if node.consul == "client")]
+def _version_of_file(operation: Operation, file: Path) -> str:
+    """Return the version of a program or release archive, and leave nothing on the node."""
+    name, remote = operation.view.servers[0].name, shlex.join(["sh", "-ec", _TRY_PROGRAM])
+    hint = "use a release for Linux and for the architecture of the nodes"
+    try:
+        program = (zipfile.Path(file, "consul") if file.suffix == ".zip" else file).read_bytes()
+    except (OSError, zipfile.BadZipFile, zlib.error) as error:
+        raise UsageError(f"cannot read Consul from {file}: {error}", hint=hint) from error
+    output = b""
+    if program.startswith((b"\x7fELF", b"#!")):  # The shell would take any text for a script.
+        output = node_ssh.stream(operation.cluster, name, remote, root=True, stdin=program)
+    if version := Software.parse(f"consul={output.decode(errors='replace')}").consul.version:
+        return version
+    raise UsageError(f"{file} is not a Consul that runs on {name}", hint=hint)
 
 
 def _wait_until_caught_up(view: ClusterView, node: Node) -> None:

@@ -7,10 +7,11 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.cluster import Cluster
+from provision.cluster.drills.choice import Situation
 from provision.errors import MachineError
 from provision.report.record import Measurement
 from provision.transport.pool import SessionPool
@@ -22,6 +23,8 @@ POLL_INTERVAL = 0.05
 
 REPAIR_UNIT = "provision-drill-undo"
 """The systemd timer and service that repair a node. A node has at most one fault at a time."""
+
+_TIMER, _SERVICE = f"{REPAIR_UNIT}.timer", f"{REPAIR_UNIT}.service"
 
 REPAIR_AFTER = 900.0
 """Seconds after which a node repairs itself. All drills are shorter."""
@@ -235,6 +238,9 @@ class Drill:
             interrupted drill leaves nothing broken.
         has_target: whether the user may choose the node.
         needs_consul: whether the drill is pointless in a cluster without Consul.
+        choose: a rule of ``choice``, which refuses an unsuitable cluster.
+        stops: what the fault stops on a node.
+        among: the nodes that it can hit, unless the user selects one.
     """
 
     name: str
@@ -242,6 +248,9 @@ class Drill:
     run: Callable[[DrillRun], None]
     has_target: bool = False
     needs_consul: bool = False
+    choose: Callable[[Situation], object] = lambda now: None
+    stops: Sequence[Literal["consul", "docker", "machine", "network"]] = ()
+    among: Callable[[Situation], Sequence[str]] = lambda now: now.nodes
 
 
 class Fault:
@@ -252,7 +261,7 @@ class Fault:
 
     Parameters:
         cause: a shell script that causes the fault.
-        repair: a shell script that repairs the fault. The script may run several times.
+        repair: a shell script that repairs the fault, even without the agent. It may run twice.
 
     Attributes:
         began: when the command was sent, in seconds since the drill began. The reply can take a
@@ -264,9 +273,10 @@ class Fault:
         self._run = run
         self._script = repair
         self._repaired = False
-        run.execute(
-            node, "sh", "-ec", _START_TIMER, "timer", REPAIR_UNIT, f"{REPAIR_AFTER:.0f}", repair
-        )
+        run.view.run(node, "systemctl", "reset-failed", _SERVICE)
+        timer = (f"--on-active={REPAIR_AFTER:.0f}", "--timer-property=AccuracySec=1s")
+        unit = (f"--unit={REPAIR_UNIT}", "--description=repair the fault of a provision drill")
+        run.execute(node, "systemd-run", "--quiet", *unit, *timer, "/bin/sh", "-c", repair)
         run.cleanup.callback(self._clean_up)
         self.began = run.elapsed
         run.execute(node, "sh", "-ec", cause)
@@ -275,7 +285,7 @@ class Fault:
         """Repair the fault. Raises MachineError if that fails."""
         self._run.execute(self.node, "sh", "-ec", self._script)
         self._repaired = True
-        self._run.view.run(self.node, "sh", "-c", _STOP_TIMER, "timer", REPAIR_UNIT)
+        self._run.view.run(self.node, "systemctl", "stop", _TIMER)
 
     def _clean_up(self) -> None:
         if self._repaired:
@@ -287,32 +297,15 @@ class Fault:
             self._run.note(f"{error}; {self.node.name} repairs itself within {REPAIR_AFTER:.0f} s")
 
 
+def leftovers(view: ClusterView) -> list[Node]:
+    """Return the nodes that have the fault of a killed drill."""
+    answers, _ = view.ask_each(view.nodes, lambda n: view.run(n, "systemctl", "is-active", _TIMER))
+    return [node for node, answer in answers.items() if answer.rc == 0]
+
+
 def repair_leftovers(view: ClusterView) -> list[Node]:
     """Repair the faults of a killed drill, and return the nodes where that was necessary."""
-    repaired: list[Node] = []
-
-    def repair(node: Node) -> list[Finding]:
-        if view.run(node, "sh", "-c", f"{_REPAIR_NOW} exit 1", "timer", REPAIR_UNIT).rc == 0:
-            repaired.append(node)
-        return []
-
-    view.for_each(view.nodes, repair)
-    return repaired
-
-
-_REPAIR_NOW = """
-if systemctl is-active --quiet "$1.timer"; then
-  systemctl start "$1.service"
-  systemctl stop "$1.timer"
-  exit 0
-fi
-"""
-
-# The timer starts before the fault. If a killed drill has left a timer, its repair runs first.
-_START_TIMER = f"""({_REPAIR_NOW})
-systemctl reset-failed "$1.service" 2>/dev/null || true
-systemd-run --quiet --unit "$1" --on-active "$2" --timer-property AccuracySec=1s \
-  --description "repair the fault of a provision drill" /bin/sh -c "$3"
-"""
-
-_STOP_TIMER = 'systemctl stop "$1.timer"; systemctl reset-failed "$1.service" 2>/dev/null; true'
+    for node in (nodes := leftovers(view)):
+        view.run(node, "systemctl", "start", _SERVICE)
+        view.run(node, "systemctl", "stop", _TIMER)
+    return nodes

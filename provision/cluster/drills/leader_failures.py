@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from provision.cluster.drills import minimum_times
+from provision.cluster.drills import choice, minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
-from provision.cluster.drills.leaders import (
-    consul_leader,
-    new_leader,
-    require_leader,
-    require_majority,
-    swarm_leader,
-)
+from provision.cluster.drills.leaders import choose, new_leader
 from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad, require_healthy
 from provision.cluster.drills.writers import Writers
+from provision.cluster.leaders import consul_leader, swarm_leader
 from provision.verify.checks import consul, swarm
 
 ELECTION_TIMEOUT = 120.0
@@ -24,11 +19,10 @@ RESCHEDULING_TIMEOUT = 180.0
 
 def _kill_consul_leader(run: DrillRun) -> None:
     view = run.view
-    require_majority("Consul servers", view.servers)
     require_healthy(run, consul.checks(view.consul))
     writers = Writers(run)
 
-    leader = require_leader(consul_leader, view, view.servers[0], "Consul")
+    leader = choose(run, choice.consul_leader)
     others = [server for server in view.servers if server != leader]
     minimum = minimum_times.consul_election(view, others[0])
     # SIGKILL prevents a handover. Stopping the unit keeps systemd from restarting the agent.
@@ -59,10 +53,9 @@ def _kill_consul_leader(run: DrillRun) -> None:
 
 def _kill_swarm_leader(run: DrillRun) -> None:
     view = run.view
-    require_majority("swarm managers", view.managers)
     load = BackgroundLoad(run)
 
-    leader = require_leader(swarm_leader, view, view.managers[0], "the swarm")
+    leader = choose(run, choice.swarm_leader)
     others = run.view_without(leader)
     election = minimum_times.swarm_election(view, leader)
     node_down = minimum_times.leader_node_down(view, leader)
@@ -112,10 +105,16 @@ DRILLS = (
         "Kill the leader of Consul. Another server takes over, and no write is lost.",
         _kill_consul_leader,
         needs_consul=True,
+        choose=choice.consul_leader,
+        stops=["consul"],
+        among=lambda now: now.servers,
     ),
     Drill(
         "swarm-leader",
         "Kill the Docker Engine of the swarm's leader. Its tasks move to other nodes.",
         _kill_swarm_leader,
+        choose=choice.swarm_leader,
+        stops=["docker"],
+        among=lambda now: now.managers,
     ),
 )

@@ -13,12 +13,12 @@ from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.drills.drill import DrillRun, repair_leftovers
 from provision.cluster.drills.writers import Writers
+from provision.cluster.operation import PRECHECK_TIMEOUT, all_checks
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates
 from provision.cluster.swarm.placement import Slot
 from provision.terminal import clean
-from provision.verify.checks import consul, swarm
 from provision.verify.checks.base import Check
 from provision.verify.checks.workload import Workload, remove_labelled
 
@@ -32,9 +32,6 @@ RECOVERY_TIMEOUT = 180.0
 """Seconds to wait for each check after the repair. Consul's autopilot and the swarm report a server
 as healthy ten seconds after its return, and machines may be slow."""
 
-PRECHECK_TIMEOUT = 20.0
-"""Seconds that a check may take to pass before a drill, because an election may be in progress."""
-
 
 class BackgroundLoad:
     """A service and writers that run during a drill.
@@ -47,6 +44,7 @@ class BackgroundLoad:
 
     def __init__(self, run: DrillRun) -> None:
         self._run = run
+        self._checks = all_checks(run.cluster)
         require_healthy(run, self._checks)
         self._data_tasks = data_tasks(look(run.cluster, run.sessions, parts=["engine"]))
         for (task, node), data in self._data_tasks.items():
@@ -54,11 +52,6 @@ class BackgroundLoad:
                 run.note(f"warning: {task} may move away from {node}, and from its data in {data}")
         self.service = Service(run)
         self.writers = Writers(run)
-
-    @property
-    def _checks(self) -> Sequence[Check]:
-        view = self._run.view
-        return (*(consul.checks(view.consul) if view.has_consul else ()), *swarm.CHECKS)
 
     def check(self, *, unaffected: Sequence[Node]) -> float:
         """Check that the cluster recovered and lost nothing.

@@ -2,23 +2,15 @@
 
 from __future__ import annotations
 
-from provision.access.view import ClusterView, Node
-from provision.cluster.connections.machine_lookup import ClusterMachine
-from provision.cluster.drills import minimum_times
+from provision.access import units
+from provision.access.view import Node
+from provision.cluster.drills import choice, minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
 from provision.cluster.drills.leader_failures import ELECTION_TIMEOUT, RESCHEDULING_TIMEOUT
-from provision.cluster.drills.leaders import (
-    choose_follower,
-    consul_leader,
-    first_servers_leader,
-    new_leader,
-    node_state,
-    require_leader,
-    require_others,
-    swarm_leader,
-)
+from provision.cluster.drills.leaders import choose, new_leader, node_state, observe
 from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad
-from provision.errors import ProvisionError, UsageError
+from provision.cluster.leaders import consul_leader, swarm_leader
+from provision.errors import ProvisionError
 from provision.runner.actions.reboot import BOOT_ID
 from provision.verify.checks import consul, swarm
 
@@ -28,10 +20,9 @@ REBOOT_TIMEOUT = 600.0
 
 def _cut_power(run: DrillRun) -> None:
     view = run.view
-    _choose_machine(run)  # An unsuitable node is refused before the load starts.
     load = BackgroundLoad(run)
 
-    node = _choose_machine(run)
+    node = choose(run, choice.machine)
     others = run.view_without(node)
     manager = others.managers[0]
     is_leader = swarm_leader(view, manager) == node
@@ -100,17 +91,6 @@ class _PowerOutage:
             self._run.note(f"{error}; run `provision up` to start {self._node.name}")
 
 
-def _choose_machine(run: DrillRun) -> Node:
-    """Return a node whose machine provision can switch off and on. Raises UsageError."""
-    node = choose_follower(run)
-    if ClusterMachine(run.cluster, node.name).driver == "static":
-        raise UsageError(
-            f"{node.name} is an existing server, which provision cannot power on again",
-            hint="run `provision drill node-reboot`, or choose another node with --node",
-        )
-    return node
-
-
 def _wait_until_back(run: DrillRun, node: Node) -> tuple[float, float]:
     """Wait until a node works again.
 
@@ -127,10 +107,9 @@ def _wait_until_back(run: DrillRun, node: Node) -> tuple[float, float]:
 
 def _reboot(run: DrillRun) -> None:
     view = run.view
-    choose_follower(run)  # An unsuitable node is refused before the load starts.
     load = BackgroundLoad(run)
 
-    node = choose_follower(run)
+    node = choose(run, choice.follower)
     others = run.view_without(node)
     previous_boot = _boot_id(run, node)
     # Reboot in the background, so that the command can still return.
@@ -190,10 +169,9 @@ iptables -w -F {_CHAIN} 2>/dev/null && iptables -w -X {_CHAIN}
 
 def _partition(run: DrillRun) -> None:
     view = run.view
-    _require_direct_access(view, _choose_isolated(run))
     load = BackgroundLoad(run)
 
-    isolated = _choose_isolated(run)
+    isolated = choose(run, choice.isolated)
     others = run.view_without(isolated)
     led_consul = view.has_consul and consul_leader(view, others.servers[0]) == isolated
     led_swarm = swarm_leader(view, others.managers[0]) == isolated
@@ -276,52 +254,16 @@ def _check_isolated(run: DrillRun, load: BackgroundLoad, isolated: Node, began: 
     return moved_at
 
 
-def _choose_isolated(run: DrillRun) -> Node:
-    """Return the node that the user selected, or a leader, which is the hardest case."""
-    view = run.view
-    if view.has_consul:
-        node = run.target or require_leader(consul_leader, view, view.servers[0], "Consul")
-    else:
-        node = run.target or require_leader(swarm_leader, view, view.managers[0], "the swarm")
-    require_others(view, node)
-    return node
-
-
-def _require_direct_access(view: ClusterView, node: Node) -> None:
-    """Refuse a node that this machine reaches through another node, or that has no iptables.
-
-    Raises:
-        UsageError: the drill could not isolate the node or connect it again.
-    """
-    source = view.run(node, "sh", "-c", 'echo "${SSH_CONNECTION%% *}"').stdout.strip()
-    gateway = next((candidate for candidate in view.nodes if candidate.address == source), None)
-    if gateway is not None:
-        raise UsageError(
-            f"this machine connects to {node.name} through {gateway.name}, so it could not repair "
-            f"{node.name} after its isolation",
-            hint="run the drill from a machine outside of the cluster, or choose another node with "
-            "--node",
-        )
-    if view.run(node, "sh", "-c", "command -v iptables").rc:
-        raise UsageError(
-            f"{node.name} has no iptables", hint=f"run `apt-get install iptables` on {node.name}"
-        )
-
-
 def _restart_all(run: DrillRun) -> None:
     """Drain each node and restart its services, like an upgrade. Leaders come last."""
     view = run.view
-    if len(view.working) < 2:
-        raise UsageError(
-            "this drill drains one node after the other, but only one node accepts tasks",
-            hint="run `provision up --nodes 3` to add nodes",
-        )
     load = BackgroundLoad(run)
     began = run.elapsed
     slowest = 0.0
-    for node in _followers_first(view):
+    nodes = {node.name: node for node in view.nodes}
+    for name in choice.restart_order(observe(run)):
         node_began = run.elapsed
-        _restart(run, load, node)
+        _restart(run, load, nodes[name])
         slowest = max(slowest, run.elapsed - node_began)
     run.measure("all nodes", run.elapsed - began)
     run.measure("the slowest node", slowest)
@@ -336,9 +278,9 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
     drain = Fault(run, manager, update.format("drain"), update.format(node.availability))
     load.service.wait_until_moved(node, view, RECOVERY_TIMEOUT)
     if node.consul:
-        run.execute(node, "systemctl", "restart", "consul")
+        units.restart(view, node, "consul")
         run.wait_for([consul.autopilot], RECOVERY_TIMEOUT)
-    run.execute(node, "systemctl", "restart", "docker")
+    units.restart(view, node, "docker")
     run.wait(
         f"all managers have a leader and report {node.name} as ready",
         RECOVERY_TIMEOUT,
@@ -353,36 +295,36 @@ def _restart(run: DrillRun, load: BackgroundLoad, node: Node) -> None:
     run.note(f"{node.name}: {services} restarted, {node.availability} again")
 
 
-def _followers_first(view: ClusterView) -> list[Node]:
-    """Return the followers, then the leaders, so that each leader changes only once."""
-    leaders = [first_servers_leader(view), swarm_leader(view, view.managers[0])]
-    return sorted(
-        view.nodes, key=lambda node: 2 if node == leaders[1] else 1 if node == leaders[0] else 0
-    )
-
-
 DRILLS = (
     Drill(
         "node-loss",
         "Cut the power of a node. Its tasks move to other nodes, and it recovers after power-on.",
         _cut_power,
+        choose=choice.machine,
+        stops=["machine", "consul", "docker"],
         has_target=True,
     ),
     Drill(
         "node-reboot",
         "Reboot a node. It joins Consul and the swarm again and runs tasks.",
         _reboot,
+        choose=choice.follower,
+        stops=["machine", "consul", "docker"],
         has_target=True,
     ),
     Drill(
         "partition",
         "Isolate a node from all others. The majority continues, and the node accepts no writes.",
         _partition,
+        choose=choice.isolated,
+        stops=["network"],
         has_target=True,
     ),
     Drill(
         "rolling-restart",
         "Restart Consul and the Docker Engine node by node. Services and writes continue.",
         _restart_all,
+        choose=choice.restart_order,
+        stops=["consul", "docker"],
     ),
 )

@@ -7,20 +7,31 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from types import FrameType
 
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.homes import Homes
 from provision.access.view import NoAnswer, Node
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.drills import leader_failures, node_failures
-from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report
+from provision.cluster.drills.choice import Situation
+from provision.cluster.drills.drill import Drill, DrillRun, Moment, Report, leftovers
+from provision.cluster.drills.leaders import observe
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.node_variables import setting
-from provision.errors import MachineError, UsageError
+from provision.cluster.operation import (
+    PRECHECK_TIMEOUT,
+    ConsulOperation,
+    Operation,
+    convert_no_answer,
+)
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.interruption import of_engine, of_tasks
+from provision.cluster.survey.model import Survey
+from provision.errors import UsageError
 from provision.transport.pool import SessionPool
 
 DRILLS: Mapping[str, Drill] = {
@@ -76,20 +87,61 @@ def run_drills(
         possible = [drill for drill in drills if cluster.has_consul or not drill.needs_consul]
         require_allowed(cluster)
         target = _target(cluster, possible, node)
-        return [
-            Step(f"drill {drill.name}: {drill.summary}", partial(run, cluster, drill, target))
-            for drill in possible
-        ]
-
-    def run(cluster: Cluster, drill: Drill, target: Node | None) -> None:
-        if all(report.passed for report in reports):
-            observer.on_begin(drill)
-            reports.append(_run(cluster, drill, target, observer.on_moment))
-            observer.on_end(reports[-1])
+        is_consul_only = all(drill.needs_consul for drill in possible)
+        operation = execution.operation(ConsulOperation if is_consul_only else Operation)
+        run = DrillRun(cluster, operation.view, operation.sessions, observer.on_moment, target)
+        now, survey = observe(run), Survey() if is_consul_only else execution.survey
+        for drill in possible:
+            drill.choose(now)
+        if not leftovers(run.view):  # Otherwise, the first drill repairs them before it checks.
+            run.require(operation.checks(), PRECHECK_TIMEOUT)
+        return execution.bind(RunDrill(d, target, now, survey, observer, reports) for d in possible)
 
     with _signals_as_interrupt():
-        execute(workspace, name, plan)
+        # The cluster's variables are the consent. The output is the observer's, and may be JSON.
+        execute(workspace, name, plan, consent=Consent(yes=True))
     return reports
+
+
+@dataclass(frozen=True, slots=True)
+class RunDrill(Action[Operation]):
+    """Run a drill and add its report, unless an earlier one has failed.
+
+    The fault and its repair are one step, so that nothing comes between them.
+    """
+
+    drill: Drill
+    target: Node | None
+    now: Situation
+    survey: Survey
+    observer: Observer
+    reports: list[Report]
+
+    def describe(self) -> str:
+        return f"drill {self.drill.name}: {self.drill.summary}"
+
+    def effects(self) -> Sequence[Effect]:
+        effects, stops = [], self.drill.stops
+        when = "" if self.target else "when the drill chooses this node"
+        for name in [self.target.name] if self.target else self.drill.among(self.now):
+            if "machine" in stops:
+                effects.append(Effect("restart", "machine", name, details=when))
+            if "consul" in stops and self.now.servers:
+                effects.append(Effect("restart", "Consul's", "agent", name, when))
+            if "docker" in stops:
+                effects.append(Effect("restart", "Docker", "Engine", name, when))
+                effects += of_engine(self.survey, name, when)
+            if "network" in stops:
+                effects.append(Effect("stop", "traffic", "with the other nodes", name, when))
+                effects += of_tasks(self.survey, name, "stop", when)
+        return effects
+
+    def run(self, operation: Operation, /) -> None:
+        if all(report.passed for report in self.reports):
+            self.observer.on_begin(self.drill)
+            report = _run(operation.cluster, self.drill, self.target, self.observer.on_moment)
+            self.reports.append(report)
+            self.observer.on_end(report)
 
 
 def _run(
@@ -102,17 +154,12 @@ def _run(
             for home in () if drill.needs_consul else Homes.read(view).in_use():
                 if target is None or home.node == target.name:
                     run.note(f"service {home.service} waits for its data while {home.node} is out")
-        try:
-            with run.cleanup:
-                try:
-                    drill.run(run)
-                except KeyboardInterrupt:
-                    run.note("interrupted: repairing the fault")
-                    raise
-        except NoAnswer as error:
-            raise MachineError(
-                str(error), hint="run `provision status` to see the state of each node"
-            ) from error
+        with convert_no_answer(), run.cleanup:
+            try:
+                drill.run(run)
+            except KeyboardInterrupt:
+                run.note("interrupted: repairing the fault")
+                raise
         return run.report(drill.name)
 
 

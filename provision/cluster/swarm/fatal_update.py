@@ -14,8 +14,9 @@ import zlib
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
-from provision.access import homes
+from provision.access import homes, units
 from provision.access.view import Node
+from provision.agent import health
 from provision.cluster.connections import node_ssh
 from provision.cluster.operation import Operation
 from provision.cluster.swarm import raft_log, restart
@@ -28,7 +29,6 @@ from provision.verify.checks import programs
 _SPEC, _PREVIOUS_SPEC, _VERSION, _PREVIOUS_VERSION = 3, 6, 10, 11
 _NAME, _TASK, _PLACEMENT = (1, 1), 2, 5
 
-_UNITS = "docker.socket docker.service"
 _READ = 'tar -C "$0/raft" -I "gzip -1" -c --exclude="*.tmp" snap-v3-encrypted wal-v3-encrypted'
 # The copy stays outside the swarm's folder, which backups save. Its time ends the diagnosis.
 _REPLACE = """
@@ -90,7 +90,7 @@ def repair(operation: Operation, crashed: Collection[Node]) -> None:
                 "service is updated again"
             )
             continue
-        facts = programs.ask(view, node, "examine", "docker")
+        facts = view.call(node, health.examine, "docker", action="examine itself")
         if view.run(node, "test", "-d", f"{facts['folder']}/raft").rc == 0:
             folders[node] = facts["folder"]
             if node not in crashed and not facts["is_off"]:
@@ -103,13 +103,12 @@ def repair(operation: Operation, crashed: Collection[Node]) -> None:
             hint="run `provision bootstrap` where `provision swarm autolock on` stored the key",
         )
     for node in folders:
-        operation.run(node, f"systemctl stop {_UNITS}")
+        units.stop(view, node, "docker")
     services: set[str] = set()
     for node, folder in folders.items():
         services |= _correct_log(operation, node, folder, keys[node])
     for node in folders:
-        operation.run(node, f"systemctl reset-failed {_UNITS} || true")
-        operation.run(node, f"systemctl start --no-block {_UNITS}")
+        units.start(view, node, "docker")
     for name in sorted(services):
         operation.progress(
             clean(

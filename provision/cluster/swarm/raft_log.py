@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import base64
 import re
-import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
@@ -17,7 +16,7 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from provision.access.view import Node
-from provision.cluster.operation import Operation
+from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import autolock, state
 
 Change = Callable[[bytes], bytes]
@@ -44,9 +43,11 @@ def read_keys(operation: Operation, manager: Node, folder: str) -> list[bytes]:
     secrets = operation.cluster.store.read_secrets()
     texts = f"{secrets.get(autolock.KEY, '')} {secrets.get(autolock.PREVIOUS_KEYS, '')}".split()
     unlock_keys = [base64.b64decode(text.rpartition("-")[2] + "==") for text in texts]
-    script = f"sed -En 's/^raft-dek(-pending)?: //p' {shlex.quote(folder)}/{state.KEY_FILE}"
+    command = ("sed", "-En", "s/^raft-dek(-pending)?: //p", f"{folder}/{state.KEY_FILE}")
+    with convert_no_answer():
+        headers = operation.view.output(manager, *command, action="read the keys of its log")
     keys: list[bytes] = []
-    for header in map(base64.b64decode, operation.run(manager, script).split()):
+    for header in map(base64.b64decode, headers.split()):
         keys += [header[2:]] if header[:2] == b"\x12\x20" else decrypted(header, unlock_keys)
     return keys
 

@@ -1,41 +1,44 @@
 """Recover a swarm from the state of one manager, after the permanent loss of its quorum.
 
+This module observes the managers and has the steps, some of which a restore shares.
+``recovery_plan`` decides.
 https://docs.docker.com/engine/swarm/admin_guide/#recover-from-losing-the-quorum
 """
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
 from provision import hostport
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
+from provision.agent import health, swarm_lock
 from provision.agent.docker.service_state import by_replica, is_job
-from provision.agent.engine_api import Engine
+from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
-from provision.cluster.operation import Operation, SwarmOperation
+from provision.cluster.act.steps import Action
+from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look_at_machines
+from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import backup, hold, returning
 from provision.cluster.swarm.data_homes import pin_to_data
 from provision.cluster.swarm.homes import replace_tasks
 from provision.cluster.swarm.state import (
-    DIRECTORY,
-    ENCRYPTED_KEY_MARKER,
-    KEY_FILE,
-    MANAGER_ROLE,
+    DAMAGED,
     Identity,
-    data_root,
+    Membership,
     read_identity,
+    read_membership,
 )
 from provision.errors import MachineError, UsageError
 from provision.machines.store import ClusterStore
 from provision.terminal import clean
-from provision.verify.checks.programs import FATAL_UPDATE, ask, trouble
+from provision.verify.checks.programs import trouble
 from provision.waiting import attempts
 
 STEP_DOWN_TIMEOUT = 30.0
@@ -43,108 +46,73 @@ STEP_DOWN_TIMEOUT = 30.0
 
 
 @dataclass(frozen=True, slots=True)
-class Copy:
-    """A manager's copy of the swarm's state.
+class Remains:
+    """What is left of a swarm.
 
     Parameters:
-        last_write: the time of the last write to the Raft log, in seconds since the epoch.
+        connected: a manager that is connected to a leader. Nothing else is read then.
+        begun: the node that an interrupted recovery has made the only manager.
+        backup, moment, tasks: the file for the previous state, the start of the recovery, and, if
+            it is ``begun``, the IDs of the tasks that ran on that node.
     """
 
-    node: Node
-    identity: Identity
-    last_write: float
+    managers: Sequence[Membership] = ()
+    survey: Survey = field(default_factory=Survey)
+    connected: str = ""
+    begun: str = ""
+    backup: Path = Path()
+    moment: datetime = field(default_factory=lambda: datetime.now(UTC))
+    tasks: Sequence[str] = ()
+
+
+def observe(operation: Operation) -> Remains:
+    """Find the managers that still have the state."""
+    store, view = operation.cluster.store, operation.view
+    begun = unfinished(store, view)
+    manager = None if begun else _manager_with_leader(operation)
+    begun = begun or unfinished(store, view)  # The election may have ended in the meantime.
+    if manager and not begun:
+        return Remains(connected=manager.name)
+    managers, survey = [_examine(operation, node) for node in view.managers], _survey(operation)
+    if not begun:
+        return Remains(managers, survey, backup=backup.new_file(operation.cluster))
+    record = journal.RECOVERY.read(store)
+    file, moment = Path(record["backup"]), datetime.fromisoformat(record["time"])
+    return Remains(managers, survey, "", begun.name, file, moment, record.get("tasks", ()))
 
 
 @dataclass(frozen=True, slots=True)
-class Loss:
-    """The effect of a recovery.
+class ReturnedManager:
+    """A node that a recovery may have discarded.
 
     Parameters:
-        kept: the copy of the state with which the swarm continues.
-        dropped: the copies of other managers, which are discarded.
-        lost: managers without a usable copy, each with the reason.
-        is_begun: whether an interrupted recovery has already made ``kept`` the only manager.
+        connected: another manager that is connected to a leader. Without one, nothing else is read.
+        swarm, members: the IDs of that manager's swarm and of its nodes.
     """
 
-    kept: Copy
-    dropped: Sequence[Copy]
-    lost: Sequence[tuple[Node, str]]
-    is_begun: bool = False
-
-    def lines(self) -> list[str]:
-        """Return the summary that is shown before the confirmation prompt."""
-        name = self.kept.node.name
-        lines = [f"kept: the state of {name}, last written {_format_time(self.kept.last_write)}"]
-        lines += [
-            f"discarded: the state of {copy.node.name}, last written "
-            f"{_format_time(copy.last_write)}; the node leaves the swarm and joins again"
-            for copy in self.dropped
-        ]
-        lines += [f"discarded: {node.name} ({reason})" for node, reason in self.lost]
-        lines.append(f"the swarm's containers on {name} restart")
-        lines.append("tasks with local data wait for their nodes, unless these are lost")
-        lines.append(f"lost: an unknown number of changes that had not reached {name}")
-        if self.lost:
-            lines.append(
-                "a discarded manager must not return with its old state, because two of them "
-                "would form a second swarm with the same ID. Remove its machine, or run "
-                "`provision recover manager NODE` before other managers return"
-            )
-        return lines
+    node: Node
+    connected: str = ""
+    swarm: str = ""
+    members: Collection[str] = ()
+    identity: Identity | None = None
+    survey: Survey = field(default_factory=Survey)
 
 
-def assess(operation: SwarmOperation, node: Node | None = None) -> Loss:
-    """Find the managers that still have the state, without changing anything.
+def observe_returned(operation: Operation, node: Node) -> ReturnedManager:
+    view = operation.view
+    if node.name not in operation.cluster.endpoints:
+        operation.cluster.require_machines()
+    for manager in view.managers:
+        if manager.name != node.name and has_leader(operation, manager):
+            swarm = str((swarm_of(view, manager).get("Cluster") or {}).get("ID"))
+            ids = [member.id for member in members(view, manager)]
+            identity = read_identity(operation, node)
+            return ReturnedManager(node, manager.name, swarm, ids, identity, _survey(operation))
+    return ReturnedManager(node)
 
-    Parameters:
-        node: the manager whose state to keep. The default is the manager with the latest write.
 
-    Raises:
-        UsageError: there is a quorum, no manager has the state, or a manager is locked.
-        MachineError: the remaining managers belong to different swarms.
-    """
-    begun = unfinished(operation.cluster.store, operation.view)
-    manager = None if begun else _manager_with_leader(operation)
-    # The election may have ended in the meantime.
-    if begun := begun or unfinished(operation.cluster.store, operation.view):
-        if node not in (None, begun):
-            raise UsageError(
-                f"an interrupted recovery has already made {begun.name} the only manager",
-                hint="leave out --node to finish it, or stop Docker there to keep another state",
-            )
-        node = begun
-    elif manager:
-        raise UsageError(
-            f"the swarm has a quorum, because {manager.name} is connected to a leader",
-            hint="run `provision bootstrap swarm` to repair the other managers",
-        )
-    copies: list[Copy] = []
-    lost: list[tuple[Node, str]] = []
-    for manager in operation.view.managers:
-        copy_or_reason = _copy(operation, manager)
-        if isinstance(copy_or_reason, str):
-            lost.append((manager, copy_or_reason))
-        else:
-            copies.append(copy_or_reason)
-    if not copies:
-        raise UsageError(
-            f"no manager has the swarm's state: {'; '.join(f'{n.name} {why}' for n, why in lost)}",
-            hint="run `provision up`, then `provision swarm restore FILE`",
-        )
-    swarms = {copy.identity.swarm for copy in copies}
-    if len(swarms) > 1:
-        managers = ", ".join(f"{copy.node.name} of {copy.identity.swarm}" for copy in copies)
-        raise MachineError(f"the remaining managers belong to different swarms: {managers}")
-    kept_copy = max(copies, key=lambda copy: copy.last_write)
-    if node is not None:
-        copies_by_name = {copy.node.name: copy for copy in copies}
-        if node.name not in copies_by_name:
-            raise UsageError(
-                f"{node.name} does not have the swarm's state",
-                hint=f"use one of: {', '.join(copies_by_name)}",
-            )
-        kept_copy = copies_by_name[node.name]
-    return Loss(kept_copy, [copy for copy in copies if copy is not kept_copy], lost, bool(begun))
+def _survey(operation: Operation) -> Survey:
+    return look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
 
 
 def forget(operation: Operation) -> None:
@@ -162,50 +130,159 @@ def unfinished(store: ClusterStore, view: ClusterView) -> Node | None:
     return None
 
 
-def recover(operation: SwarmOperation, loss: Loss) -> Path:
-    """Make one node the only manager, and return the path of a backup of its previous state.
+@dataclass(frozen=True, slots=True)
+class BeginRecovery(Action[Operation]):
+    """Save a manager's state, and record what cannot be observed once it leads."""
 
-    The other managers leave the swarm. `provision bootstrap swarm` lets them join again, and
-    unpins the services with local data.
+    node: Node
+    file: Path
+    moment: datetime
+    tasks: Sequence[str]
 
-    Raises:
-        MachineError: the manager does not become the leader.
+    def describe(self) -> str:
+        return f"save the state of {self.node.name} in the cluster's directory"
+
+    def run(self, operation: Operation, /) -> None:
+        backup.save(operation, self.file, node=self.node)
+        operation.progress(f"the previous state is saved in {self.file}")
+        record = {"node": self.node.name, "backup": str(self.file), "time": self.moment.isoformat()}
+        journal.RECOVERY.write(operation.cluster.store, {**record, "tasks": self.tasks})
+
+
+@dataclass(frozen=True, slots=True)
+class LeadAlone(Action[Operation]):
+    """Make a node the only manager of the swarm whose state it has, unless it has a leader.
+
+    Parameters:
+        ids: those that the swarm and the node must have afterward.
+        drain: see ``force_new_cluster``.
+        has_no_leader: whether this is known, which saves a slow request.
     """
-    node = loss.kept.node
-    if loss.is_begun:
-        record = journal.RECOVERY.read(operation.cluster.store)
-        file, moment = Path(record["backup"]), datetime.fromisoformat(record["time"])
-    else:
-        file, moment = backup.new_file(operation.cluster), datetime.now(UTC)
-        backup.save(operation, file, node=node)
-    operation.progress(f"the previous state is saved in {file}")
-    survey = look_at_machines(operation.cluster, operation.sessions, parts=["engine"], disks=())
-    if not loss.is_begun:
-        containers = survey.nodes[node.name].containers if node.name in survey.nodes else ()
-        record = {"node": node.name, "backup": str(file), "time": moment.isoformat()}
-        record["tasks"] = [c.task for c in containers if c.task and c.is_running]
-        journal.RECOVERY.write(operation.cluster.store, record)
-        force_new_cluster(operation, node)
-    operation.progress(f"{node.name}: leads swarm {loss.kept.identity.swarm}")
-    pin_to_data(operation, node, survey, moment)
-    dropped_ids = {copy.identity.node for copy in loss.dropped}
-    lost_names = {manager.name for manager, _ in loss.lost}
 
-    def is_discarded(member: Member) -> bool:
-        if member.id == loss.kept.identity.node:
-            return False
-        return member.role == "manager" or member.name in lost_names or member.id in dropped_ids
+    node: Node
+    ids: tuple[str, str]
+    summary: Sequence[str]
+    expected: Sequence[Effect]
+    drain: bool = False
+    has_no_leader: bool = False
 
-    returning.remember_labels(operation, leaving=[copy.node.name for copy in loss.dropped])
-    for copy in loss.dropped:
-        leave(operation, copy.node, loss.kept.identity.swarm)
-    if names := remove_members(operation, node, is_discarded):
-        operation.progress(f"removed from the swarm: {', '.join(names)}")
-    engine = operation.view.engine(node, "restart the services that the recovery has stopped")
-    for service in restart_interrupted(engine, record.get("tasks", ())):
-        operation.progress(clean(f"note: started service {service} again"))
-    forget(operation)
-    return file
+    repairs = True
+
+    def describe(self) -> str:
+        return f"make {self.node.name} the only manager"
+
+    def details(self) -> Sequence[str]:
+        return self.summary
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, operation: Operation, /) -> None:
+        if self.has_no_leader or not has_leader(operation, self.node):
+            force_new_cluster(operation, self.node, drain=self.drain)
+        swarm = swarm_of(operation.view, self.node)
+        ids = (str((swarm.get("Cluster") or {}).get("ID")), str(swarm.get("NodeID")))
+        if ids != self.ids:
+            raise MachineError(
+                f"the node is {ids[1]} of swarm {ids[0]} instead of {self.ids[1]} of {self.ids[0]}",
+                host=self.node.name,
+            )
+        operation.progress(f"{self.node.name}: leads swarm {ids[0]}")
+
+
+@dataclass(frozen=True, slots=True)
+class PinToData(Action[Operation]):
+    """See ``pin_to_data``."""
+
+    manager: Node
+    before: Survey
+    moment: datetime
+
+    def describe(self) -> str:
+        return "let tasks with local data wait for their nodes"
+
+    def run(self, operation: Operation, /) -> None:
+        pin_to_data(operation, self.manager, self.before, self.moment)
+
+
+@dataclass(frozen=True, slots=True)
+class RememberLabels(Action[Operation]):
+    leaving: Sequence[str]
+
+    def describe(self) -> str:
+        return "save the labels of the nodes that will join again"
+
+    def run(self, operation: Operation, /) -> None:
+        returning.remember_labels(operation, leaving=self.leaving)
+
+
+@dataclass(frozen=True, slots=True)
+class DiscardState(Action[Operation]):
+    """Make a manager without a quorum leave the swarm with the ID ``swarm``."""
+
+    node: Node
+    swarm: str
+    stopped: Sequence[Effect]
+
+    repairs = True
+
+    def describe(self) -> str:
+        return f"let {self.node.name} leave the old swarm"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("delete", "the swarm's", "state", self.node.name), *self.stopped]
+
+    def refuse_other_swarm(self, identity: Identity) -> None:
+        if identity.swarm != self.swarm:
+            raise UsageError(
+                f"{self.node.name} is in swarm {identity.swarm}, not in {self.swarm}; nothing was "
+                "changed"
+            )
+
+    def run(self, operation: Operation, /) -> None:
+        if identity := read_identity(operation, self.node):
+            self.refuse_other_swarm(identity)
+            args = {"state": "absent", "force": True, "cluster_id": self.swarm, "timeout": 120}
+            operation.module(self.node, "docker_swarm", args)
+            operation.progress(f"{self.node.name}: left the swarm")
+
+
+@dataclass(frozen=True, slots=True)
+class RemoveManagers(Action[Operation]):
+    """Remove all managers but one, and the nodes with these names or IDs, which were managers."""
+
+    manager: Node
+    kept_id: str
+    lost: Sequence[str]
+    dropped_ids: Sequence[str]
+
+    def describe(self) -> str:
+        return "remove the other managers from the swarm"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("delete", "the swarm's", "entries of its other managers")]
+
+    def run(self, operation: Operation, /) -> None:
+        def is_discarded(entry: Member) -> bool:
+            was_manager = entry.name in self.lost or entry.id in self.dropped_ids
+            return entry.id != self.kept_id and (entry.role == "manager" or was_manager)
+
+        remove_members(operation, self.manager, is_discarded)
+
+
+@dataclass(frozen=True, slots=True)
+class EndRecovery(Action[Operation]):
+    manager: Node
+    tasks: Sequence[str]
+
+    def describe(self) -> str:
+        return "restart the services that the recovery has stopped"
+
+    def run(self, operation: Operation, /) -> None:
+        engine = operation.view.engine(self.manager, self.describe())
+        for service in restart_interrupted(engine, self.tasks):
+            operation.progress(clean(f"note: started service {service} again"))
+        forget(operation)
 
 
 def restart_interrupted(engine: Engine, running: Collection[str]) -> list[str]:
@@ -232,57 +309,7 @@ def restart_interrupted(engine: Engine, running: Collection[str]) -> list[str]:
     return names
 
 
-def leave(operation: SwarmOperation, node: Node, swarm: str) -> None:
-    """Make a manager leave a swarm and discard its state.
-
-    Parameters:
-        swarm: the ID of the swarm.
-
-    Raises:
-        UsageError: the manager is in another swarm.
-        MachineError: the manager does not leave.
-    """
-    identity = read_identity(operation, node)
-    if identity is None:
-        return
-    if identity.swarm != swarm:
-        raise UsageError(
-            f"{node.name} is in swarm {identity.swarm}, not in {swarm}; nothing was changed"
-        )
-    args = {"state": "absent", "force": True, "cluster_id": swarm, "timeout": 120}
-    operation.module(node, "docker_swarm", args)
-    operation.progress(f"{node.name}: left the swarm")
-
-
-def reset_discarded_manager(operation: SwarmOperation, node: Node) -> None:
-    """Make a manager leave the old swarm after a recovery has discarded it.
-
-    Raises:
-        UsageError: the node does not belong to the old swarm, or the recovered swarm has no leader.
-    """
-    managers = (manager for manager in operation.view.managers if manager.name != node.name)
-    manager = next((manager for manager in managers if has_leader(operation, manager)), None)
-    if manager is None:
-        raise UsageError(
-            f"no manager except {node.name} is connected to a leader",
-            hint="run `provision status` to see why, or `provision recover swarm` if the quorum is "
-            "permanently lost",
-        )
-    swarm = str((swarm_of(operation.view, manager).get("Cluster") or {}).get("ID"))
-    identity = read_identity(operation, node)
-    if identity is None:
-        raise UsageError(
-            f"{node.name} is not in a swarm", hint="run `provision bootstrap swarm` to let it join"
-        )
-    if any(member.id == identity.node for member in members(operation.view, manager)):
-        raise UsageError(
-            f"{node.name} is still a member of the swarm that {manager.name} manages",
-            hint=f"run `provision node replace {node.name}` to create it again if it does not work",
-        )
-    leave(operation, node, swarm)
-
-
-def _manager_with_leader(operation: SwarmOperation) -> Node | None:
+def _manager_with_leader(operation: Operation) -> Node | None:
     """Return a manager that is connected to a leader, or None.
 
     A leader that has just lost its majority remains leader for a few seconds, so this function
@@ -296,51 +323,26 @@ def _manager_with_leader(operation: SwarmOperation) -> Node | None:
     return manager
 
 
-def _copy(operation: SwarmOperation, manager: Node) -> Copy | str:
-    """Return a manager's copy of the state, or the reason why it has none."""
-    if findings := operation.view.check_connection(manager):
-        return "cannot be reached" if findings[0].unreachable else findings[0].reason
+def _examine(operation: Operation, manager: Node) -> Membership:
+    view = operation.view
+    if findings := view.check_connection(manager):
+        reason = "cannot be reached" if findings[0].unreachable else findings[0].reason
+        return Membership(manager, fault=reason)
     try:
-        if ask(operation.view, manager, "has_fatal_update"):
-            raise UsageError(
-                f"a recovery cannot help, because {FATAL_UPDATE}",
-                hint="run `provision bootstrap` to correct that update",
-            )
-        state = str(swarm_of(operation.view, manager).get("LocalNodeState") or "inactive")
-        if (
-            state == "error"
-            and (fault := trouble(operation.view, manager, "docker"))
-            and fault.has_lost_state
-        ):
-            return "has a damaged state"
-        root = shlex.quote(data_root(operation, manager))
-        identity = read_identity(operation, manager)
+        if view.call(manager, health.has_fatal_update, action="examine itself"):
+            return Membership(manager, has_fatal_update=True)
+        membership = read_membership(operation, manager)
+        cause = trouble(view, manager, "docker") if membership.state == "error" else None
     except NoAnswer:
-        return "its Docker does not answer"
-    key = f"{root}/{DIRECTORY}/{KEY_FILE}"
-    if operation.view.run(manager, "sh", "-c", f"grep -q '{ENCRYPTED_KEY_MARKER}' {key}").rc == 0:
-        # After force-new-cluster, this manager would not be in any swarm.
-        raise UsageError(
-            f"{manager.name} uses autolock, and Docker cannot recover a swarm from a locked state "
-            "(https://github.com/moby/moby/issues/36852)",
-            hint="run `provision swarm restore` with a backup that was taken with autolock off",
-        )
-    log = f"{root}/{DIRECTORY}/raft/wal-v3-encrypted"
-    times = operation.view.run(manager, "sh", "-c", f"stat -c %Y {log}/*.wal | sort -n | tail -1")
-    if identity is None or identity.role != MANAGER_ROLE or not times.stdout.strip():
-        return "has no state" if state == "inactive" else "is not a manager"
-    return Copy(manager, identity, float(times.stdout))
-
-
-def _format_time(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, UTC).isoformat(sep=" ", timespec="seconds")[:19] + " UTC"
+        return Membership(manager, fault="its Docker does not answer")
+    return Membership(manager, fault=DAMAGED) if cause and cause.has_lost_state else membership
 
 
 ELECTION_TIMEOUT = 180.0
 """Seconds to wait for the only manager to become the leader."""
 
 
-def force_new_cluster(operation: SwarmOperation, node: Node, *, drain: bool = False) -> None:
+def force_new_cluster(operation: Operation, node: Node, *, drain: bool = False) -> None:
     """Make a node the only manager of its swarm (``force-new-cluster``).
 
     The swarm keeps its state, but the other managers do not belong to it anymore.
@@ -374,10 +376,15 @@ def force_new_cluster(operation: SwarmOperation, node: Node, *, drain: bool = Fa
     if drain:
         identity = str(swarm_of(operation.view, node)["NodeID"])
         hold.change(operation, node, identity, availability="drain")
+    # The state has the locks of its time, such as that of the command that saved it.
+    with suppress(NoAnswer):  # They would also expire.
+        engine = operation.view.engine(node, "remove the locks of the old state")
+        for row in swarm_lock.locks(engine):
+            engine.delete(f"/configs/{segment(row['ID'])}")
 
 
 def remove_members(
-    operation: SwarmOperation, manager: Node, is_removed: Callable[[Member], bool]
+    operation: Operation, manager: Node, is_removed: Callable[[Member], bool]
 ) -> list[str]:
     """Remove nodes from the swarm, and return their names.
 
@@ -388,10 +395,12 @@ def remove_members(
     for member in removed_members:
         args = {"state": "remove", "node_id": member.id, "force": True}
         operation.module(manager, "docker_swarm", args)
-    return sorted(member.name or member.id for member in removed_members)
+    if names := sorted(member.name or member.id for member in removed_members):
+        operation.progress(f"removed from the swarm: {', '.join(names)}")
+    return names
 
 
-def is_manager(operation: SwarmOperation, node: Node) -> bool:
+def is_manager(operation: Operation, node: Node) -> bool:
     """Return whether a node is a manager, with or without a leader."""
     try:
         return bool(swarm_of(operation.view, node).get("ControlAvailable"))
@@ -399,7 +408,7 @@ def is_manager(operation: SwarmOperation, node: Node) -> bool:
         return False
 
 
-def has_leader(operation: SwarmOperation, node: Node) -> bool:
+def has_leader(operation: Operation, node: Node) -> bool:
     """Return whether a node is a manager that is connected to a leader."""
     try:
         return is_manager(operation, node) and bool(
@@ -409,7 +418,7 @@ def has_leader(operation: SwarmOperation, node: Node) -> bool:
         return False
 
 
-def _leads(operation: SwarmOperation, node: Node) -> bool:
+def _leads(operation: Operation, node: Node) -> bool:
     try:
         own_id = swarm_of(operation.view, node).get("NodeID")
         return any(

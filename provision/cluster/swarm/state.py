@@ -6,13 +6,16 @@ https://docs.docker.com/engine/swarm/how-swarm-mode-works/pki/
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from typing import IO
 
+from provision.access.units import UNITS
 from provision.access.view import Node
 from provision.cluster.connections import node_ssh
-from provision.cluster.operation import Operation
+from provision.cluster.operation import Operation, convert_no_answer
 from provision.errors import MachineError
 
 DIRECTORY = "swarm"
@@ -32,6 +35,8 @@ ENCRYPTED_KEY_MARKER = "ENCRYPTED PRIVATE KEY"
 
 MANAGER_ROLE = "swarm-manager"
 
+DAMAGED = "has a damaged state"
+
 
 @dataclass(frozen=True, slots=True)
 class Identity:
@@ -47,6 +52,29 @@ class Identity:
     node: str
     role: str
     expires: datetime
+
+
+@dataclass(frozen=True, slots=True)
+class Membership:
+    """What a node has of a swarm. It can tell this without a quorum.
+
+    Parameters:
+        state: the Engine's ``LocalNodeState``.
+        engine: the Engine's version.
+        last_write: when its Raft log was last written, in seconds since the epoch; 0 without one.
+        is_locked: whether its key is encrypted by autolock.
+        fault: why its state is unknown or unusable; otherwise "".
+        has_fatal_update: whether a stored update crashes its Engine.
+    """
+
+    node: Node
+    state: str = "inactive"
+    engine: str = ""
+    identity: Identity | None = None
+    last_write: int = 0
+    is_locked: bool = False
+    fault: str = ""
+    has_fatal_update: bool = False
 
 
 def parse_identity(pem: bytes) -> Identity:
@@ -76,13 +104,9 @@ _COPY_FOLDER = "/var/lib/provision-swarm-state"
 
 _UNIT = "provision-swarm-state"
 
-# Also stop the socket, because a request to it would start the Engine again.
-_STOP_DOCKER = "systemctl stop docker.socket docker.service"
-# Docker's unit allows only three starts per minute, and reset-failed clears that count.
-_START_DOCKER = (
-    "systemctl reset-failed docker.socket docker.service || true; "
-    "systemctl start docker.socket docker.service"
-)
+_DOCKER = " ".join(UNITS["docker"])
+_STOP_DOCKER = f"systemctl stop {_DOCKER}"
+_START_DOCKER = f"systemctl reset-failed {_DOCKER} || true; systemctl start {_DOCKER}"
 
 _SAVE_SCRIPT = f'cp -a --sparse=always "$1/{DIRECTORY}" {_COPY_FOLDER}/'
 _RESTORE_SCRIPT = f'rm -rf "$1/{DIRECTORY}"; mv {_COPY_FOLDER}/{DIRECTORY} "$1/"'
@@ -93,16 +117,37 @@ def data_root(operation: Operation, node: Node) -> str:
     return str(operation.view.engine(node, "ask its Docker Engine").get("/info")["DockerRootDir"])
 
 
-def read_identity(operation: Operation, node: Node) -> Identity | None:
+def read_identity(operation: Operation, node: Node, root: str = "") -> Identity | None:
     """Return a node's identity according to its certificate, or None if it has none.
+
+    Parameters:
+        root: Docker's data directory, if it is known.
 
     Raises:
         MachineError: the certificate cannot be read.
         NoAnswer: the node's Engine does not answer.
     """
-    path = f"{data_root(operation, node)}/{DIRECTORY}/{CERTIFICATE}"
+    path = f"{root or data_root(operation, node)}/{DIRECTORY}/{CERTIFICATE}"
     result = operation.view.run(node, "cat", path)
     return parse_identity(result.stdout.encode()) if result.rc == 0 else None
+
+
+def read_membership(operation: Operation, node: Node) -> Membership:
+    """Ask a node's Engine only once, which takes 20 s without a quorum. Raises NoAnswer."""
+    view = operation.view
+    info = view.engine(node, "ask its Docker Engine").get("/info")
+    state = str((info.get("Swarm") or {}).get("LocalNodeState") or "inactive")
+    root, version = str(info["DockerRootDir"]), str(info["ServerVersion"])
+    log, key = f"{root}/{DIRECTORY}/raft/wal-v3-encrypted/", f"{root}/{DIRECTORY}/{KEY_FILE}"
+    times = view.run(node, "find", log, "-name", "*.wal", "-printf", "%Ts ").stdout.split()
+    is_locked = view.run(node, "grep", "-q", ENCRYPTED_KEY_MARKER, key).rc == 0
+    try:
+        identity = read_identity(operation, node, root)
+    except MachineError:
+        if state not in ("error", "inactive"):
+            raise
+        return Membership(node, state, version, fault=DAMAGED)
+    return Membership(node, state, version, identity, max(map(int, times), default=0), is_locked)
 
 
 def copy_from(
@@ -126,15 +171,13 @@ def copy_from(
         MachineError: the copy failed. The Engine has been resumed.
     """
     root = data_root(operation, node)
-    operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
-    try:
+    with _copy_folder(operation, node):
         signal = "systemctl kill --kill-who=main docker.service --signal"
         _run_with_stopped_engine(
             operation, node, _SAVE_SCRIPT, root, f"{signal} STOP", f"{signal} CONT"
         )
-        stream(operation, node, f"tar -C {_COPY_FOLDER} --sparse -cz {DIRECTORY}", stdout=target)
-    finally:
-        operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
+        pack = f"tar -C {_COPY_FOLDER} --sparse -cz {DIRECTORY}"
+        node_ssh.stream(operation.cluster, node.name, pack, root=True, stdout=target)
 
 
 def copy_to(operation: Operation, node: Node, archive: bytes) -> None:
@@ -147,14 +190,25 @@ def copy_to(operation: Operation, node: Node, archive: bytes) -> None:
         MachineError: the copy failed. The Engine has been started again.
     """
     root = data_root(operation, node)
-    operation.run(node, f"rm -rf {_COPY_FOLDER}; install -d -m 0700 {_COPY_FOLDER}")
-    try:
-        stream(operation, node, f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", stdin=archive)
-        address_files = " ".join(f"{_COPY_FOLDER}/{DIRECTORY}/{name}" for name in ADDRESSES)
-        operation.run(node, f"rm -f {address_files}; chown -R root:root {_COPY_FOLDER}")
+    with _copy_folder(operation, node):
+        unpack, action = f"tar -C {_COPY_FOLDER} -xz {DIRECTORY}", "unpack the swarm's state"
+        node_ssh.stream(operation.cluster, node.name, unpack, root=True, stdin=archive)
+        address_files = (f"{_COPY_FOLDER}/{DIRECTORY}/{name}" for name in ADDRESSES)
+        operation.view.output(node, "rm", "-f", *address_files, action=action)
+        operation.view.output(node, "chown", "-R", "root:root", _COPY_FOLDER, action=action)
         _run_with_stopped_engine(operation, node, _RESTORE_SCRIPT, root)
-    finally:
-        operation.view.run(node, "rm", "-rf", _COPY_FOLDER)
+
+
+@contextmanager
+def _copy_folder(operation: Operation, node: Node) -> Iterator[None]:
+    view, action = operation.view, f"create {_COPY_FOLDER}"
+    with convert_no_answer():
+        view.output(node, "rm", "-rf", _COPY_FOLDER, action=action)
+        view.output(node, "install", "-d", "-m", "0700", _COPY_FOLDER, action=action)
+        try:
+            yield
+        finally:
+            view.run(node, "rm", "-rf", _COPY_FOLDER)
 
 
 def _run_with_stopped_engine(
@@ -165,7 +219,7 @@ def _run_with_stopped_engine(
     stop: str = _STOP_DOCKER,
     start: str = _START_DOCKER,
 ) -> None:
-    """Run a script on a node while its Engine is stopped."""
+    """Run a script on a node while its Engine is stopped, in a unit that outlives the agent."""
     command = ["systemd-run", "--quiet", "--wait", "--collect", "--pipe", f"--unit={_UNIT}"]
     command += ["sh", "-ec", f"trap '{start}' EXIT; {stop}; {script}", "sh", root]
     try:

@@ -101,7 +101,6 @@ def backups(cluster):
         ("node replace {node}", CTRL_C),
         ("machine regenerate-certs {node}", "n\n"),
         ("consul restore consul.snap", "n\n"),
-        ("recover manager {node}", "n\n"),
         ("deploy rm shop", "\x04"),
         ("cluster revoke ann", CTRL_C),
     ],

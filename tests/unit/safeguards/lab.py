@@ -56,7 +56,7 @@ _UNRELATED = """survey.system.refuse survey.system.changes survey.network.refuse
 survey.network_check.preflight survey.preflight.warn survey.versions.prepare survey.versions.finish
 survey.docker.request survey.docker.refuse survey.docker.changes
 commands.bootstrap.copy_to_new_nodes commands.bootstrap.trust_everywhere
-commands.bootstrap.reconcile consul.backup.reconcile consul.backup.record_issuer
+commands.bootstrap.reconcile consul.reconcile.reconcile consul.backup.record_issuer
 images.push.copy_to_new_nodes"""
 """Functions in ``provision.cluster`` that examine or set up what the machines do not have."""
 
@@ -340,7 +340,7 @@ class Lab:
                     "waiting",
                     "agent.docker.convergence",
                     "agent.docker.stack",
-                    "cluster.swarm.restore",
+                    "cluster.swarm.restore_steps",
                 )
             },
             **{f"cluster.{name}": lambda *_, **__: {} for name in _UNRELATED.split()},

@@ -287,9 +287,6 @@ class Machine:
 
     def shell(self, command, stdin=b""):
         """Run a command that works on this machine's own files. Other commands just succeed."""
-        if "RaftMembership/Join" in command:
-            self.swarm.rows["nodes"][self.node_id]["ManagerStatus"]["Addr"] = f"{self.address}:2377"
-            command = ""
         command = re.sub(r"(?<![\w/])/(?=(var/lib|run)/provision|etc/docker|srv/)", "./", command)
         if not re.search(
             rf"{re.escape(str(self.root))}|\./(var|srv)|docker (st|save|load|ps|swarm)", command

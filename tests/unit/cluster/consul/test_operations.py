@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import os
 import subprocess
 from collections.abc import Mapping
@@ -18,10 +17,9 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ssh
-from provision.cluster.consul import access, backup
+from provision.cluster.consul import access, backup, plans
 from provision.cluster.consul.departure import _entries, _remaining_entries, quorum
-from provision.cluster.consul.recover import Loss, assess
-from provision.cluster.consul.upgrade import upgrade
+from provision.cluster.consul.recover import Remains, observe
 from provision.cluster.credentials import consul_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.model.shape import Shape
@@ -140,11 +138,13 @@ def test_repr_does_not_reveal_the_acl_seed(cluster: Cluster) -> None:
 
 def test_the_user_sees_what_a_recovery_discards() -> None:
     survivor, lost = (Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2))
-    text = "\n".join(Loss([(survivor, "id")], [(lost, "cannot be reached")]).lines())
+    text = "\n".join(
+        plans.recovery(Remains([], {survivor: "id"}, {lost.name: "cannot be reached"}))[0].details()
+    )
     assert "kept: the data of n1" in text
     assert "discarded: n2 (cannot be reached)" in text
     assert "must not return with its old data" in text
-    assert "lost" not in "\n".join(Loss([(survivor, "id")], []).lines())
+    assert "lost" not in "\n".join(plans.recovery(Remains([], {survivor: "id"}, {}))[0].details())
 
 
 def test_a_recovery_keeps_servers_with_either_kind_of_raft_log(
@@ -167,31 +167,13 @@ def test_a_recovery_keeps_servers_with_either_kind_of_raft_log(
             return Answer(result.returncode, result.stdout, result.stderr)
 
     operation = SimpleNamespace(cluster=cluster, view=ClusterView(cluster.nodes, LocalNodes()))
-    loss = assess(cast(ConsulOperation, operation))
-    assert [raft_id for _, raft_id in loss.survivors] == ["id-1", "id-2"]
-    assert [(node.name, reason) for node, reason in loss.lost] == [("lab-node-3", "has no data")]
-
-
-def test_an_older_version_of_consul_is_refused_first(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    from provision.cluster.consul import upgrade as module
-
-    monkeypatch.setattr(module, "versions", lambda view: {"n1": "1.10.2", "n2": "1.9.17"})
-    lines: list[str] = []
-
-    class FakeOperation:
-        view = None
-
-        def __init__(self, cluster: Cluster) -> None:
-            self.cluster, self.progress = cluster, lines.append
-
-        def require(self, checks: object) -> None:
-            lines.append(f"{len(list(checks))} checks")  # type: ignore[call-overload]
-
-    with pytest.raises(UsageError, match=r"Consul 1\.9\.17 may not .* running version 1\.10\.2"):
-        upgrade(FakeOperation(cluster), {"consul_version": "1.9.17"})  # type: ignore[arg-type]
-    assert json.dumps(lines).endswith('checks"]')
+    remains = observe(cast(ConsulOperation, operation))
+    assert list(remains.survivors.values()) == ["id-1", "id-2"]
+    assert remains.lost == {"lab-node-3": "has no data"}
+    with pytest.raises(UsageError, match="no Consul server has its data"):
+        plans.recovery(dataclasses.replace(remains, survivors={}))
+    with pytest.raises(UsageError, match="has a quorum"):
+        plans.recovery(dataclasses.replace(remains, quorum="n1 follows a leader"))
 
 
 CLUSTER = cast(Cluster, object())

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.drills import leaders, minimum_times
+from provision.cluster.drills import choice, leaders, minimum_times
 from provision.cluster.drills.drill import REPAIR_UNIT, DrillRun, Fault, Moment, repair_leftovers
 from provision.cluster.drills.run import DRILLS, require_allowed, run_drills
 from provision.cluster.project.project_file import read_project_file
@@ -134,13 +135,13 @@ def test_the_repair_timer_starts_before_the_fault(new_run: Callable[..., DrillRu
     drill = new_run(runner)
     with drill.cleanup:
         Fault(drill, NODE, "break it", "repair it")
-        arm, cause = (command for _, command in runner.commands)
+        _, arm, cause = (command for _, command in runner.commands)
         assert "systemd-run" in arm
         assert REPAIR_UNIT in arm
         assert "repair it" in arm
         assert "break it" in cause
-    assert [command for _, command in runner.commands][2] == "sh -ec 'repair it'"
-    assert "stop" in runner.commands[3][1]
+    assert [command for _, command in runner.commands][3] == "sh -ec 'repair it'"
+    assert "stop" in runner.commands[4][1]
 
 
 def test_a_fault_begins_before_its_command(new_run: Callable[..., DrillRun]) -> None:
@@ -191,12 +192,14 @@ def test_leftovers_of_a_killed_drill_are_repaired_on_all_nodes() -> None:
     assert {node.name for node in repair_leftovers(ClusterView(NODES, runner))} == {
         node for node, _ in runner.commands
     }
-    assert len(runner.commands) == len(NODES)
+    assert sum("systemctl start" in command for _, command in runner.commands) == len(NODES)
     assert repair_leftovers(ClusterView(NODES, Scripted(rc=1))) == []
 
 
 SWARM_NODES = [
     {
+        "ID": node.name,
+        "Spec": {"Role": node.swarm, "Availability": "active"},
         "Description": {"Hostname": node.name},
         "Status": {"State": "down" if node.name.endswith("2") else "ready"},
         "ManagerStatus": {"Leader": node.name.endswith("3")},
@@ -223,18 +226,33 @@ def test_a_follower_is_chosen_unless_the_user_names_a_node(
     new_run: Callable[..., DrillRun],
 ) -> None:
     responses = {"/nodes": SWARM_NODES, "/v1/status/leader": '"10.0.0.4:8300"'}
-    assert leaders.choose_follower(new_run(Scripted(responses))) == NODES[1]
-    assert leaders.choose_follower(new_run(Scripted(responses), target=NODES[2])) == NODES[2]
+    assert leaders.choose(new_run(Scripted(responses))) == NODES[1]
+    assert leaders.choose(new_run(Scripted(responses), target=NODES[2])) == NODES[2]
 
 
 def test_nodes_that_a_quorum_needs_are_refused() -> None:
-    two_managers = [Node(f"n{n}", f"10.0.0.{n}", "manager", "server") for n in (1, 2)]
-    with pytest.raises(UsageError, match="2 Consul servers lose their quorum"):
-        leaders.require_others(ClusterView(two_managers, Scripted()), two_managers[0])
+    both = ["n1", "n2"]
+    now = choice.Situation(both, both, both, both, "n1", "n1")
+    for rule in (choice.consul_leader, choice.swarm_leader, choice.machine, choice.isolated):
+        with pytest.raises(UsageError, match=r"2 .* lose their quorum"):
+            rule(now)
     with pytest.raises(UsageError, match="has only one"):
-        leaders.require_others(ClusterView(two_managers[:1], Scripted()), two_managers[0])
-    manager_and_worker = [two_managers[0], Node("n2", "10.0.0.2", "worker", "client")]
-    leaders.require_others(ClusterView(manager_and_worker, Scripted()), manager_and_worker[1])
+        choice.follower(replace(now, nodes=["n1"]))
+    assert choice.follower(replace(now, managers=["n1"], servers=["n1"])) == "n2"
+
+
+def test_nodes_that_could_not_be_brought_back_are_refused() -> None:
+    names = ["n1", "n2", "n3"]
+    now = choice.Situation(names, names, names, names, "n1", "n2")
+    assert (choice.isolated(now), choice.restart_order(now)) == ("n2", ["n3", "n2", "n1"])
+    for rule, unsuitable, message in (
+        (choice.machine, replace(now, adopted=["n3"]), "cannot power on"),
+        (choice.isolated, replace(now, gateways={"n2": "n1"}), "through n1"),
+        (choice.isolated, replace(now, without_iptables=["n2"]), "no iptables"),
+        (choice.restart_order, replace(now, working=["n1"]), "only one node accepts"),
+    ):
+        with pytest.raises(UsageError, match=message):
+            rule(unsuitable)
 
 
 @pytest.mark.parametrize(

@@ -1,14 +1,17 @@
 """The decisions of `recover swarm`, `swarm restore` and restarts, on simulated nodes."""
 
 import hashlib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
 
+from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order
-from provision.cluster.swarm import recover, restore
+from provision.cluster.swarm import recover, recovery_plan, restore
+from provision.cluster.swarm.restore_steps import CopyState
 from provision.cluster.swarm.state import ENCRYPTED_KEY_MARKER, Identity
 from provision.errors import MachineError, UsageError
 from provision.verify.checks.base import Answer, ClusterView, Node
@@ -49,38 +52,76 @@ def operation(monkeypatch, tmp_path):
                 return Answer(int(not getattr(disks[name], "is_locked", False)), "", "")
             return Answer(0, str(getattr(disks[name], "last_write", "")), "")
 
-        def identity(operation, node):
+        def identity(operation, node, root=""):
             if isinstance(disk := disks[node.name], Disk):
                 return Identity(disk.swarm, node.name, disk.role, datetime.now(UTC))
             return None
 
         nodes = FakeNodes(responses)
         nodes.run = run
-        for module in (recover, restore):
-            monkeypatch.setattr(module, "read_identity", identity)
+        for module in ("recover", "state"):
+            monkeypatch.setattr(f"provision.cluster.swarm.{module}.read_identity", identity)
+        monkeypatch.setattr(recover, "look_at_machines", lambda *_, **__: Survey())
         cluster = SimpleNamespace(store=SimpleNamespace(directory=tmp_path))
         return SimpleNamespace(view=ClusterView(NODES, nodes), cluster=cluster, sessions=None)
 
     return create
 
 
+def only(kind, steps):
+    return [step for step in steps if isinstance(step, kind)]
+
+
+def leading(steps):
+    (step,) = only(recover.LeadAlone, steps)
+    return step
+
+
+def planned(operation, name=""):
+    return recovery_plan.recovery(recover.observe(operation), name)
+
+
+def test_every_recovery_saves_and_keeps_the_newest_state_of_one_swarm(operation):
+    kinds = (Disk(1), Disk(2), Disk(3, swarm="other"), Disk(4, role="swarm-worker"), EMPTY, SILENT)
+    for disks in product(kinds, repeat=3):
+        copies = {n: disk for n, disk in zip(NODES, disks, strict=False) if disk in kinds[:3]}
+        if len({disk.swarm for disk in copies.values()}) != 1:
+            with pytest.raises((UsageError, MachineError)):
+                planned(operation(*disks))
+            continue
+        saving, lead, *rest = planned(operation(*disks))
+        assert isinstance(saving, recover.BeginRecovery) and saving.node == lead.node
+        assert copies[lead.node].last_write == max(disk.last_write for disk in copies.values())
+        deleted = {e.node for step in rest for e in step.effects() if e.name == "state"}
+        assert deleted == {node.name for node in copies if node != lead.node}
+
+
+def test_only_a_discarded_manager_of_the_same_swarm_is_reset():
+    identity = Identity("ours", "id2", "swarm-manager", datetime.now(UTC))
+    returned = recover.ReturnedManager(NODES[1], "n1", "ours", ["id1"], identity)
+    assert recovery_plan.reset(returned) == [recover.DiscardState(NODES[1], "ours", [])]
+    for message, change in {
+        "no manager except n2": {"connected": ""},
+        "not in a swarm": {"identity": None},
+        "still a member": {"members": ["id2"]},
+        "not in other": {"swarm": "other"},
+    }.items():
+        with pytest.raises(UsageError, match=message):
+            recovery_plan.reset(replace(returned, **change))
+
+
 def test_recover_keeps_the_latest_state_unless_another_is_named(operation):
     nodes = operation(Disk(5), Disk(9), SILENT)
-    loss = recover.assess(nodes)
-    assert (loss.kept.node, [copy.node for copy in loss.dropped]) == (NODES[1], [NODES[0]])
-    assert "discarded: n3 (its Docker does not answer)" in loss.lines()
-    assert recover.assess(nodes, NODES[0]).kept.node == NODES[0]
+    assert leading(planned(nodes)).node == NODES[1]
+    assert "discarded: n3 (its Docker does not answer)" in leading(planned(nodes)).details()
+    assert leading(planned(nodes, "n1")).node == NODES[0]
     with pytest.raises(UsageError, match="n3 does not have the swarm's state"):
-        recover.assess(nodes, NODES[2])
+        planned(nodes, "n3")
 
 
 def test_recover_discards_nothing_if_an_update_crashes_the_leader(operation):
     with pytest.raises(UsageError, match="a recovery cannot help"):
-        recover.assess(operation(Disk(), Disk(has_crashed=True)))
-
-
-def test_recover_does_not_keep_the_state_of_a_demoted_manager(operation):
-    assert recover.assess(operation(Disk(1), Disk(9, role="swarm-worker"))).kept.node == NODES[0]
+        planned(operation(Disk(), Disk(has_crashed=True)))
 
 
 @pytest.mark.parametrize(
@@ -94,27 +135,28 @@ def test_recover_does_not_keep_the_state_of_a_demoted_manager(operation):
 )
 def test_recover_refuses(operation, states, has_leader, message):
     with pytest.raises((UsageError, MachineError), match=message):
-        recover.assess(operation(*states, has_leader=has_leader))
+        planned(operation(*states, has_leader=has_leader))
 
 
 def test_a_manager_of_another_swarm_is_not_made_to_leave(operation):
     with pytest.raises(UsageError, match="nothing was changed"):
-        recover.leave(operation(Disk(swarm="other")), NODES[0], "ours")
+        recover.DiscardState(NODES[0], "ours", []).run(operation(Disk(swarm="other")))
 
 
 @pytest.fixture
 def about(monkeypatch):
     about = SimpleNamespace(locked=False, address="10.0.0.2", swarm="ours", node="n2")
+    about.taken, about.engine, about.lines = "2026-01-01T00:00:00+00:00", "26", list
     monkeypatch.setattr(restore.backup, "describe", lambda content: about)
-    monkeypatch.setattr(restore, "look", lambda *arguments, parts: None)
+    monkeypatch.setattr(restore, "look", lambda *arguments, parts: Survey())
     return about
 
 
 def test_restore_prefers_the_manager_with_the_address_of_the_backup(operation, about):
     nodes = operation(EMPTY, EMPTY, EMPTY, Disk(role="swarm-worker"))
-    assert restore.prepare(nodes, b"").node == NODES[1]
+    assert leading(restore.prepare(nodes, b"")).node == NODES[1]
     about.address = "10.9.9.9"
-    assert restore.prepare(nodes, b"").node == NODES[0]
+    assert leading(restore.prepare(nodes, b"")).node == NODES[0]
     with pytest.raises(UsageError, match="n4 is a worker"):
         restore.prepare(nodes, b"", NODES[3])
     about.locked = True
@@ -130,7 +172,7 @@ def test_restore_refuses_nodes_that_may_have_another_state(operation, about, sta
 
 def test_restore_continues_only_with_the_same_backup(operation, about, tmp_path):
     (tmp_path / "restoring").write_text(hashlib.sha256(b"first").hexdigest())
-    assert restore.prepare(operation(Disk(), Disk()), b"first").is_copied
+    assert not only(CopyState, restore.prepare(operation(Disk(), Disk()), b"first"))
     with pytest.raises(UsageError, match="are in a swarm"):
         restore.prepare(operation(Disk(), Disk()), b"second")
 
