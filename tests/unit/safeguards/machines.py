@@ -287,6 +287,8 @@ class Machine:
 
     def shell(self, command, stdin=b""):
         """Run a command that works on this machine's own files. Other commands just succeed."""
+        if command == "cat /var/lib/consul/node-id":
+            return subprocess.CompletedProcess(command, 0, self.disk_id.encode(), b"")
         command = re.sub(r"(?<![\w/])/(?=(var/lib|run)/provision|etc/docker|srv/)", "./", command)
         if not re.search(
             rf"{re.escape(str(self.root))}|\./(var|srv)|docker (st|save|load|ps|swarm)", command

@@ -33,9 +33,8 @@ def add_lock(lab):
     lab.swarm.add("configs", {"Name": "kept"})
 
 
-def test_a_recovery_names_its_effects_and_continues_without_the_old_lock(unformed, monkeypatch):
-    lab, probe = unformed, unformed._probe
-    monkeypatch.setattr(lab, "_probe", lambda *a: "has_fatal_update" not in a[2] and probe(*a))
+def test_a_recovery_names_its_effects_and_continues_without_the_old_lock(unformed):
+    lab = unformed
     lab.form(managers=3)
     lab.deploy(db=DB)
     lab.refuse("recover swarm --check", "has a quorum")

@@ -1,0 +1,5 @@
+"""Simulate ``provision.agent.health``."""
+
+
+def has_fatal_update(lab, machine):
+    return False
