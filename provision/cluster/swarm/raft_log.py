@@ -10,12 +10,12 @@ import base64
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cache
 
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from provision.access.view import Node
+from provision.agent.file_formats import crc32c, swarm_records
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.swarm import autolock, state
 
@@ -73,10 +73,10 @@ def with_services(
     result = dict(files)
     for path in sorted(path for path in files if path.endswith(".snap")):
         snapshot = part(files[path], 2)
-        if _checksum(snapshot, 0) != dict(parse(files[path])).get(1):
+        if crc32c(snapshot, 0) != dict(parse(files[path])).get(1):
             raise ValueError(f"{path} has a wrong checksum")
         snapshot = edit(snapshot, (1,), in_snapshot)
-        result[path] = join([(1, _checksum(snapshot, 0)), (2, snapshot)])
+        result[path] = join([(1, crc32c(snapshot, 0)), (2, snapshot)])
     return result | dict(_rewritten_segments(files, change_entry))
 
 
@@ -85,15 +85,15 @@ def _rewritten_segments(files: Mapping[str, bytes], change: Change) -> Iterator[
     old_sum = new_sum = None
     for path in sorted(path for path in files if path.endswith(".wal")):
         frames = []
-        for record in _records(files[path]):
+        for record in swarm_records(files[path]):
             fields = dict(parse(record))
             if old_sum is None or new_sum is None:
                 old_sum = new_sum = int(fields.get(2, 0))
             if fields.get(1) != _CHECKSUM_RECORD:
-                old_sum = _checksum(data := part(record, 3), old_sum)
+                old_sum = crc32c(data := part(record, 3), old_sum)
                 if fields.get(1) == _ENTRY_RECORD:
                     fields[3] = data = change(data)
-                new_sum = _checksum(data, new_sum)
+                new_sum = crc32c(data, new_sum)
             if fields.get(2, 0) != old_sum:
                 raise ValueError(f"{path} has a wrong checksum")
             body = join(list({**fields, 2: new_sum}.items()))
@@ -101,16 +101,6 @@ def _rewritten_segments(files: Mapping[str, bytes], change: Change) -> Iterator[
             frames += [len(body).to_bytes(7, "little"), bytes([padding and 0x80 | padding])]
             frames += [body, bytes(padding)]
         yield path, b"".join(frames)
-
-
-def _records(segment: bytes) -> Iterator[bytes]:
-    """Yield a segment's records, up to the zeros that reserve its space."""
-    offset = 0
-    while size := int.from_bytes(segment[offset : offset + 7], "little"):
-        if offset + 8 + size > len(segment):
-            raise ValueError("a record is cut short")
-        yield segment[offset + 8 : offset + 8 + size]
-        offset += 8 + size + (segment[offset + 7] & 7)
 
 
 def _encrypted(keys: Sequence[bytes], change: Change) -> Change:
@@ -127,22 +117,6 @@ def _encrypted(keys: Sequence[bytes], change: Change) -> Change:
         return join([(1, 1), (2, sealed.ciphertext), (3, sealed.nonce)])
 
     return change_record
-
-
-def _checksum(data: bytes, start: int) -> int:
-    """Continue a CRC-32C."""
-    table, value = _checksum_table(), start ^ 0xFFFFFFFF
-    for byte in data:
-        value = table[(value ^ byte) & 0xFF] ^ value >> 8
-    return value ^ 0xFFFFFFFF
-
-
-@cache
-def _checksum_table() -> list[int]:
-    table = list(range(256))
-    for _ in range(8):
-        table = [value >> 1 ^ 0x82F63B78 * (value & 1) for value in table]
-    return table
 
 
 def parse(message: bytes) -> list[Field]:

@@ -230,24 +230,3 @@ def _run_with_stopped_engine(
             host=node.name,
             hint=f"run `provision ssh {node.name} journalctl -u {_UNIT} -u docker` to read the log",
         ) from error
-
-
-def stream(
-    operation: Operation,
-    node: Node,
-    command: str,
-    *,
-    stdout: IO[bytes] | None = None,
-    stdin: bytes | IO[bytes] | None = None,
-) -> str:
-    """Run a program as root with OpenSSH, which supports input and output of any size.
-
-    Returns:
-        Its output, unless that goes to ``stdout``.
-
-    Raises:
-        MachineError: the program failed, or the node does not answer.
-    """
-    cluster = operation.cluster
-    output = node_ssh.stream(cluster, node.name, command, root=True, stdin=stdin, stdout=stdout)
-    return output.decode(errors="replace")
