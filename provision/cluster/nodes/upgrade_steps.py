@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from provision.agent import reboots, upgrades
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.cluster.swarm.upgrade import PackageChange, call_apt
 from provision.errors import MachineError
 from provision.terminal import clean, quantity
@@ -62,7 +63,10 @@ class Reboot(Action[Operation]):
     reason: str = ""
 
     def describe(self) -> str:
-        return f"reboot ({self.reason})" if self.reason else "reboot if necessary"
+        return "reboot" if self.reason else "reboot if necessary"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("restart", "machine", self.node, details=self.reason or "if necessary")]
 
     def run(self, operation: Operation, /) -> None:
         if reason := reboot_reason(operation, self.node):

@@ -59,7 +59,7 @@ class Maintain(Action[Operation]):
         return [line for step in self.work for line in step.details()]
 
     def effects(self) -> Sequence[Effect]:
-        return self.expected
+        return [*self.expected, *(effect for step in self.work for effect in step.effects())]
 
     def look_again(self, operation: Operation, /) -> Sequence[Effect]:
         return effects_of(look_at(operation, [self.node]), self.node)

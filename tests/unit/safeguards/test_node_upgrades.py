@@ -34,6 +34,7 @@ def test_nodes_reboot_only_where_necessary_and_the_leader_last(shop):
         plan = shop.run("node upgrade --check")
     assert "lab-node-2: curl 1 -> 2" in plan
     assert "will restart: service shop_db on lab-node-2" in plan
+    assert "will restart: machine lab-node-1 (requested by" in plan
     assert "will stop: the quorum of managers on lab-node-1" in plan
     with rebooting(shop):
         assert shop.run("node upgrade").count("will restart: service shop_db") == 1
