@@ -143,12 +143,6 @@ def _flags(become: Become) -> list[str]:
     return [word for word in words if not is_sudo or word not in ("-n", "-S")]
 
 
-def refusal(text: str) -> tuple[str, str] | None:
-    """Return only the reason and the hint of ``explain``."""
-    explanation = explain(text)
-    return explanation[:2] if explanation else None
-
-
 def explain(text: str) -> Refusal | None:
     """Explain an error of sudo or su, with a hint. Return None for other messages."""
     for pattern, explanation in _REFUSALS.items():

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from provision.errors import UsageError
-from provision.transport.become import elevate, own_error, refusal
+from provision.transport.become import elevate, explain, own_error
 from provision.transport.target import Become
 
 
@@ -75,14 +75,14 @@ def test_unsupported_become_methods_are_refused() -> None:
     ],
 )
 def test_errors_of_sudo_and_su_are_explained(text: str, explanation: str) -> None:
-    message = refusal(text)
+    message = explain(text)
     assert message is not None
     assert explanation in message[0]
 
 
 def test_a_missing_python_is_not_explained_as_a_sudo_error() -> None:
-    assert refusal("sudo: /usr/bin/python3: command not found") is None
-    assert refusal("sudo: 'python3': command not found") is None
+    assert explain("sudo: /usr/bin/python3: command not found") is None
+    assert explain("sudo: 'python3': command not found") is None
 
 
 def test_only_a_last_line_from_sudo_counts_as_its_error() -> None:
