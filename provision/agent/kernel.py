@@ -1,15 +1,9 @@
-"""Find out what the running kernel supports, from /proc, /sys and the kernel's module lists.
-
-This file imports nothing from provision, so the node's Python can also run it as a script without
-the agent. It then prints its findings as JSON.
-"""
+"""Find out what the running kernel supports, from /proc, /sys and the kernel's module lists."""
 
 from __future__ import annotations
 
-import json
 import os
 import platform
-import sys
 from typing import Any, Iterable, List, Mapping, NamedTuple, Optional, Tuple
 
 
@@ -139,10 +133,6 @@ def _lists_module(listing: List[str], module: str) -> bool:
         os.path.basename(line.partition(":")[0]).partition(".ko")[0].replace("-", "_") == module
         for line in listing
     )
-
-
-if __name__ == "__main__":
-    sys.stdout.write(json.dumps(survey()._asdict()))
 
 
 def network_hints(driver: str, options: Optional[Mapping[str, Any]]) -> List[str]:

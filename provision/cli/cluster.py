@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -23,7 +22,6 @@ from provision.cli.operation import (
 from provision.cli.output import steps, table
 from provision.cli.variables import cluster_extra_vars, extra_vars_option
 from provision.cli.vault_passwords import password_from
-from provision.cluster.act.steps import Reach, Step
 from provision.errors import DataError, Location, UsageError
 from provision.terminal import quantity
 
@@ -123,9 +121,7 @@ def import_(
 
     Import a newer FILE to update the cluster. Use - as FILE to read from standard input.
     """
-    from provision.cluster.gate.executor import Execution, execute
-    from provision.cluster.ownership import announce_home
-    from provision.cluster.sharing.importing import import_cluster
+    from provision.cluster.sharing.importing import announce, import_cluster
 
     options = settings(ctx)
     text = _read_export(file)
@@ -147,20 +143,12 @@ def import_(
     click.echo(
         f"imported cluster {cluster.name} with {quantity(len(cluster.endpoints), 'node')}, {owner}"
     )
-    if take_over:
-
-        def plan(execution: Execution) -> list[Step]:
-            run = partial(announce_home, execution.cluster)
-            return [
-                Step("tell the nodes their new home", run, reach=Reach.OWNERSHIP, disturbs=False)
-            ]
-
-        if unaware := ", ".join(execute(cluster.store.root, cluster.name, plan)):
-            click.echo(
-                f"warning: {unaware} did not answer; the next command that changes the cluster "
-                "records the new home there",
-                err=True,
-            )
+    if take_over and (unaware := ", ".join(announce(cluster))):
+        click.echo(
+            f"warning: {unaware} did not answer; the next command that changes the cluster "
+            "records the new home there",
+            err=True,
+        )
     if take_over and (names := ", ".join(imported.people)):
         click.echo(f"these people still have access: {names}")
     if imported.keyless:
@@ -318,7 +306,7 @@ def revoke_(ctx: click.Context, /, name: str, rotate: bool | None) -> int:
     from provision.cluster.sharing.access import revoke
 
     has_secrets = open_cluster(ctx).consul is not None
-    if rotate is None and has_secrets and sys.stdin.isatty():
+    if rotate is None and has_secrets and sys.stdin.isatty() and not settings(ctx).check:
         question = f"{name} knows Consul's secrets. Replace them?"
         rotate = click.confirm(question, default=True, err=not sys.stdout.isatty())
     with open_output(ctx) as output:

@@ -10,12 +10,7 @@ import click
 from provision.cli.context import common_options, complete_nodes, settings
 from provision.cli.deprecated.json_keys import with_old_keys
 from provision.cli.groups import CommandGroup
-from provision.cli.operation import (
-    change_cluster,
-    gated,
-    open_cluster,
-    single_step,
-)
+from provision.cli.operation import change_cluster, gated, open_cluster
 from provision.cli.output import heading, steps, table
 from provision.terminal import clean
 
@@ -44,11 +39,10 @@ def install(ctx: click.Context, /, node: str | None) -> None:
     The first installation restarts Docker, one node at a time. Run this command again after you
     add or remove nodes.
     """
-    from provision.cluster.commands.monitoring import install as install_prometheus
+    from provision.cluster.commands.monitoring import plan_installation
     from provision.cluster.operation import Operation
 
-    description = "install the exporters and Prometheus, and restart Docker where it is needed"
-    host = change_cluster(ctx, Operation, single_step(description, install_prometheus, node))
+    host = change_cluster(ctx, Operation, lambda operation: plan_installation(operation, node))
     click.echo(
         f"cluster {settings(ctx).cluster}: Prometheus on {host.name} collects metrics from all "
         "nodes"

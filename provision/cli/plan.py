@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
@@ -107,16 +107,12 @@ def command(
     name = settings(ctx).cluster
     request, arguments = up_arguments(ctx, options)
     result = plan(settings(ctx).workspace, name, request, **arguments, progress=_show_waits)
-    if result.reduces:
+    if any(effect.destroys for effect in result.effects):
         settings(ctx).refuse_loss()
     if as_json:
         click.echo(json.dumps(_document(name, result), indent=2))
     else:
-        show(name, result)
-        for effect in result.effects:
-            paragraph(str(effect))
-        for line in (*result.addresses, *(f"warning: {text}" for text in result.warnings)):
-            paragraph(clean(str(line)))
+        show_whole(name, result)
         if commands := _next_steps(result, options):
             steps(commands)
     for server, error in result.failures.items():
@@ -162,22 +158,32 @@ def _next_steps(plan: Plan, options: Mapping[str, Any]) -> list[tuple[str, str]]
     return commands
 
 
+def show_whole(name: str, plan: Plan) -> None:
+    """Show a plan with its effects, addresses and warnings."""
+    show(name, plan)
+    for effect in plan.effects:
+        paragraph(str(effect))
+    for line in (*plan.addresses, *(f"warning: {text}" for text in plan.warnings)):
+        paragraph(clean(str(line)))
+
+
 def show(name: str, plan: Plan) -> None:
     """Show the changes of a plan by phase."""
-    from provision.cluster.up import phases
-
     count = len(plan.new.nodes)
     growth = f"{len(plan.old.nodes)} -> " if plan.old and len(plan.old.nodes) != count else ""
     heading(f"cluster {name}: {growth}{quantity(count, 'node')}")
     if not plan.changes:
         click.echo("nothing would change")
         return
-    verbs_by_phase: dict[str, Sequence[str]] = {"Inventory": ("apply",)}
-    verbs_by_phase |= {
-        phase.title: phase.changes for phase in phases(has_consul=plan.new.has_consul)
+    verbs_by_phase = {
+        "Inventory": ("apply",),
+        "Leaving nodes": ("promote", "demote", "remove"),
+        "Machines": ("create", "adopt", "start", "resize"),
+        plan.software: ("configure", "restart"),
+        "Bootstrap": ("update",),
+        "Versions": ("version",),
+        "Servers": ("undeclared",),
     }
-    verbs_by_phase |= {"Bootstrap": ("update",), "Versions": ("version",)}
-    verbs_by_phase |= {"Servers": ("undeclared",)}
     rows = [
         (title, change.verb, change.node, change.details)
         for title, verbs in verbs_by_phase.items()
@@ -236,5 +242,6 @@ def _document(name: str, plan: Plan) -> dict[str, Any]:
                 "loses_data": effect.loses_data,
             }
             for effect in plan.effects
+            if effect.kind != "node" and effect.verb != "replace"  # These repeat a change.
         ],
     }

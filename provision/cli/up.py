@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -12,7 +13,7 @@ from provision.cli.context import common_options, settings
 from provision.cli.html_report import html_option
 from provision.cli.operation import consent, gated
 from provision.cli.output import heading, node_table, steps
-from provision.cli.plan import show, up_arguments, up_options
+from provision.cli.plan import show, show_whole, up_arguments, up_options
 from provision.terminal import quantity
 
 if TYPE_CHECKING:
@@ -45,13 +46,18 @@ def command(ctx: click.Context, /, **options: Any) -> None:
 def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
     """Create or update the selected cluster, given the values of the command's options."""
     from provision.cli.console import open_output
+    from provision.cluster.gate import caller
+    from provision.cluster.survey.consent import Consent
     from provision.cluster.up import up
 
     name, options = settings(ctx).cluster, dict(values)
     yes, delete_volumes = options.pop("yes"), options.pop("delete_volumes")
     baked, timeout = options.pop("baked", True), options.pop("timeout")
+    check, client = settings(ctx).check, caller.current()
+    if check:  # The dry run shows what `plan` shows, in place of numbered steps.
+        client = replace(client, consent=Consent())
 
-    with open_output(ctx) as output:
+    with open_output(ctx) as output, caller.calling(client):
         request, arguments = up_arguments(ctx, options)
         return up(
             settings(ctx).workspace,
@@ -60,7 +66,7 @@ def bring_up(ctx: click.Context, values: Mapping[str, Any]) -> Up:
             **arguments,
             output=output,
             baked=baked,
-            approve=partial(show, name),
+            approve=partial(show_whole if check else show, name),
             consent=consent(yes=yes, delete_volumes=delete_volumes),
             wait=timeout,
         )

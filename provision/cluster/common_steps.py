@@ -9,6 +9,7 @@ from typing import Any, Literal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
 from provision.cluster.survey.changes import Effect
+from provision.errors import MachineError
 
 _OPERATIONS = {"cluster": Operation, "consul": ConsulOperation, "swarm": SwarmOperation}
 
@@ -21,6 +22,7 @@ class RunPlaybook(Action[Operation]):
         purpose: the line in the plan, such as "give the agents their new tokens".
         limit: names of nodes; empty for all.
         expected: what the playbook stops, restarts or replaces.
+        hint: an additional hint for failures.
     """
 
     playbook: str
@@ -28,6 +30,7 @@ class RunPlaybook(Action[Operation]):
     variables: Mapping[str, Any] = field(default_factory=dict, repr=False)
     limit: Sequence[str] = ()
     expected: Sequence[Effect] = ()
+    hint: str = ""
 
     def describe(self) -> str:
         nodes = ", ".join(self.limit) or "all nodes"
@@ -37,7 +40,11 @@ class RunPlaybook(Action[Operation]):
         return self.expected
 
     def run(self, operation: Operation, /) -> None:
-        operation.play(self.playbook, self.variables, self.limit)
+        try:
+            operation.play(self.playbook, self.variables, self.limit)
+        except MachineError as error:
+            error.hint = "; ".join(filter(None, (error.hint, self.hint)))
+            raise
 
 
 @dataclass(frozen=True, slots=True)

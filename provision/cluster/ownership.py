@@ -9,15 +9,16 @@ from __future__ import annotations
 import dataclasses
 import getpass
 import socket
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from pathlib import Path
 
 from provision import grouping
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.agent.ownership import write_mark
 from provision.agent.survey.owner import MARK
 from provision.cluster import servers
+from provision.cluster.act.creation import raise_failures
 from provision.cluster.cluster import Cluster
 from provision.cluster.survey import owner
 from provision.cluster.survey.look import look
@@ -25,18 +26,10 @@ from provision.cluster.survey.model import Survey
 from provision.cluster.survey.owner import FOUND, OWN, Mark
 from provision.cluster.survey.software import is_consul_unused
 from provision.errors import MachineError
-from provision.machines.driver import Progress
+from provision.machines.driver import Endpoint, Progress
 from provision.machines.store import ClusterStore
 from provision.transport.pool import SessionPool
 from provision.transport.session import Sessions
-
-_WRITE = (
-    f"umask 022; mkdir -p {Path(MARK).parent}; cat > {MARK}.new; sync {MARK}.new; "
-    f"mv {MARK}.new {MARK}"
-)
-
-# An empty mark distinguishes a node that keeps its certificate from one of an earlier release.
-_CLEAR = f"if [ -e /etc/docker/tls/cert.pem ]; then {_WRITE}; else rm -f {MARK}; fi"
 
 
 def require_owner(cluster: Cluster, sessions: Sessions, *, check: bool = False) -> None:
@@ -57,15 +50,17 @@ def require_owner(cluster: Cluster, sessions: Sessions, *, check: bool = False) 
         write_marks(cluster, sessions, survey, _marks(cluster, survey))
 
 
-def require_adoptable(cluster: Cluster) -> None:
-    """Like ``require_owner``, before a cluster with new machines or servers is saved."""
+def require_adoptable(cluster: Cluster, needed: Collection[str] = ()) -> dict[str, Endpoint]:
+    """Like ``require_owner``, before a cluster is saved. Return the new servers that are needed."""
     owner.refuse_lost_secrets(cluster)
-    new, _ = servers.find_new(cluster, cluster.spec, lambda machine, line: None)
+    new, failures = servers.find_new(cluster, cluster.spec, lambda machine, line: None)
+    raise_failures({n: error for n, error in failures.items() if n in needed}, "cannot be adopted")
     with SessionPool() as sessions:
         endpoints = {**cluster.endpoints, **new}
         owner.refuse(
             cluster, look(cluster, sessions, parts=["owner"], endpoints=endpoints, new=new)
         )
+    return {name: endpoint for name, endpoint in new.items() if name in needed}
 
 
 def announce_home(cluster: Cluster) -> list[str]:
@@ -134,7 +129,7 @@ def clear_marks(cluster: Cluster, sessions: Sessions, names: Collection[str]) ->
     others = {node.name: "" for node in view.nodes if node.name not in names}
     survey = look(cluster, sessions, parts=["owner"], skip=others)
     marked = {name for name, node in survey.nodes.items() if owner.is_own(cluster, node)}
-    failures = _run(view, _CLEAR, dict.fromkeys(marked, ""))
+    failures = _write(view, dict.fromkeys(marked, ""))
     return [*(name for name in survey.silent if name in names), *(f.node for f in failures)]
 
 
@@ -147,7 +142,7 @@ def write_marks(
         for name, mark in marks.items()
         if mark != Mark.load(survey.nodes[name].owner.get("mark"))
     }
-    return _run(cluster.view(sessions), _WRITE, texts)
+    return _write(cluster.view(sessions), texts)
 
 
 def new_mark(cluster: Cluster, node: str, parts: Mapping[str, str]) -> Mark:
@@ -177,26 +172,21 @@ def _marks(cluster: Cluster, survey: Survey) -> dict[str, Mark]:
 
 def _holders(view: ClusterView, survey: Survey, nodes: Sequence[Node], part: str) -> set[str]:
     """Return the names of the nodes that are in a swarm or have a Consul, or that cannot tell."""
-    holders = {node.name for node in nodes}
 
-    def ask(node: Node) -> Iterator[Finding]:
+    def is_empty(node: Node) -> bool:
         if part == "consul":
-            is_empty = is_consul_unused(dataclasses.replace(view, nodes=[node]))
-        else:
-            is_empty = not survey.nodes[node.name].owner.get("swarm")
-            with suppress(NoAnswer):  # The files suffice if Docker does not run.
-                is_empty = is_empty and swarm_of(view, node).get("LocalNodeState") == "inactive"
-        if is_empty:
-            holders.discard(node.name)
-        return iter(())
+            return is_consul_unused(dataclasses.replace(view, nodes=[node]))
+        has_files = survey.nodes[node.name].owner.get("swarm")
+        with suppress(NoAnswer):  # The files suffice if Docker does not run.
+            return not has_files and swarm_of(view, node).get("LocalNodeState") == "inactive"
+        return not has_files
 
-    view.for_each(nodes, ask)
-    return holders
+    empty, _ = view.ask_each(nodes, is_empty)
+    return {node.name for node in nodes if not empty.get(node)}
 
 
-def _run(view: ClusterView, script: str, inputs: Mapping[str, str]) -> list[Finding]:
-    def run(node: Node) -> Iterator[Finding]:
-        view.output(node, "sh", "-ec", script, stdin=inputs[node.name], action=f"write {MARK}")
-        return iter(())
+def _write(view: ClusterView, texts: Mapping[str, str]) -> list[Finding]:
+    def write(node: Node) -> None:
+        view.call(node, write_mark, texts[node.name], action=f"write {MARK}")
 
-    return view.for_each([node for node in view.nodes if node.name in inputs], run)
+    return view.ask_each([node for node in view.nodes if node.name in texts], write)[1]

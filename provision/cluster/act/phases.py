@@ -1,81 +1,48 @@
-"""Run a command as a list of phases. Each phase has its own progress, duration and result."""
+"""Show steps under the title of a phase, which has its own progress, duration and result."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
-from typing import Generic, Protocol, TypeVar
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
 
+from provision.cluster.act.steps import Step
 from provision.report.command_output import CommandOutput, PhaseOutput
-from provision.transport.session import Sessions
 
 
-class PhaseContext(Protocol):
-    """The data that the phases of a command share."""
-
-    @property
-    def sessions(self) -> Sessions: ...
-
-    @property
-    def output(self) -> CommandOutput: ...
-
-
-Context = TypeVar("Context", bound=PhaseContext)
-
-
-@dataclass(frozen=True, slots=True)
-class Phase(Generic[Context]):
-    """A step of a command.
+class Phases:
+    """The output of a command's steps.
 
     Parameters:
-        title: the name in the output.
-        run: the function that does the work. It may set the result that is shown.
-        changes: the kinds of planned changes that the phase makes, for `provision plan`.
-        description: see ``Step``.
+        cleanup: ends a phase in which an error has occurred.
+
+    Attributes:
+        current: a list with the output of the running phase, for use as subscribers.
+        seconds: the duration of each phase.
     """
 
-    title: str
-    run: Callable[[Context, PhaseOutput], None]
-    changes: Sequence[str] = ()
-    description: str = ""
+    def __init__(self, output: CommandOutput, cleanup: ExitStack) -> None:
+        self._output, self._open = output, cleanup.enter_context(ExitStack())
+        self.current: list[CommandOutput | PhaseOutput] = [output]
+        self.seconds: dict[str, float] = {}
 
+    def progress(self, machine: str, line: str) -> None:
+        self.current[0].progress(machine, line)
 
-def run_phases(
-    phases: Sequence[Phase[Context] | Sequence[Phase[Context]]],
-    context: Context,
-    *,
-    dry_run: bool = False,
-) -> dict[str, float]:
-    """Run phases in order, and return the duration of each one in seconds.
+    def titled(
+        self, title: str, steps: Sequence[Step], result: Callable[[PhaseOutput], str] | None = None
+    ) -> list[Step]:
+        """Return the steps as one phase. By default, its result is that of the last step."""
 
-    Parameters:
-        phases: phases in an inner sequence run at the same time.
-        dry_run: list the changes that each phase would make.
+        def run(step: Step) -> None:
+            if not isinstance(phase := self.current[0], PhaseOutput):
+                phase = self.current[0] = self._open.enter_context(self._output.phase(title))
+            summary = step.run()
+            if step is steps[-1]:
+                phase.result = result(phase) if result else summary or ""
+                self._open.close()
+                self.seconds[title], self.current[0] = phase.ended - phase.began, self._output
 
-    Raises:
-        ProvisionError: a phase failed. Later phases did not run.
-    """
-    durations: dict[str, float] = {}
-
-    def run(phase: Phase[Context], output: PhaseOutput) -> None:
-        with output:
-            phase.run(context, output)
-        durations[phase.title] = output.ended - output.began
-
-    for step in phases:
-        parallel = [step] if isinstance(step, Phase) else step
-        outputs = [context.output.phase(phase.title, list_changes=dry_run) for phase in parallel]
-        with ThreadPoolExecutor() as pool:
-            futures = [
-                pool.submit(run, phase, output)
-                for phase, output in zip(parallel[1:], outputs[1:], strict=True)
-            ]
-            try:
-                run(parallel[0], outputs[0])
-                for future in futures:
-                    future.result()
-            except KeyboardInterrupt:
-                context.sessions.close()  # ends the other phases
-                raise
-    return durations
+        self.seconds[title] = 0.0
+        return [replace(step, run=partial(run, step)) for step in steps]

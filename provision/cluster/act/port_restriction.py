@@ -15,10 +15,11 @@ from typing import Any
 
 from provision import grouping
 from provision.access import ports
-from provision.access.view import Finding, Node
-from provision.agent.survey.network import RULES, TABLE
-from provision.cluster.act.apt_shell import APT_GET
-from provision.cluster.cluster import Cluster
+from provision.access.view import Finding, NoAnswer, Node
+from provision.agent import port_rules
+from provision.agent.port_rules import SERVICE
+from provision.agent.survey.network import TABLE
+from provision.cluster.cluster import Cluster, call_module
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import addresses_of, parse_ip
 from provision.cluster.survey.look import look, look_at_machines
@@ -31,56 +32,7 @@ from provision.transport.session import Sessions
 
 SWITCH, SOURCES = "cluster_restrict_ports", "cluster_allow_from"
 
-SERVICE = "provision-ports.service"
-
-_UNIT_FILE = f"/etc/systemd/system/{SERVICE}"
-
-# The usual configuration of nftables.service removes all tables when it starts or reloads.
-_UNIT = f"""\
-[Unit]
-Description=Restrict the cluster's ports to its nodes
-DefaultDependencies=no
-After=local-fs.target nftables.service
-Before=network-pre.target docker.socket docker.service consul.service
-Wants=network-pre.target
-PartOf=nftables.service
-ReloadPropagatedFrom=nftables.service
-
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/usr/sbin/nft --file {RULES}
-ExecReload=/usr/sbin/nft --file {RULES}
-
-[Install]
-WantedBy=sysinit.target nftables.service
-"""
-
-# The rules get their final name last, so that the next run repeats an interrupted one.
-_APPLY = f"""
-{APT_GET}
-if [ ! -x /usr/sbin/nft ]; then
-    apt_get install --no-install-recommends nftables 2>/dev/null ||
-        {{ apt_get update && apt_get install --no-install-recommends nftables; }}
-fi
-mkdir -p "$(dirname {RULES})"
-cat > {RULES}.new
-/usr/sbin/nft --file {RULES}.new
-printf %s "$1" > {_UNIT_FILE}
-systemctl enable --quiet {SERVICE}
-sync {RULES}.new {_UNIT_FILE}
-mv {RULES}.new {RULES}
-systemctl start {SERVICE}
-"""
-
-_REMOVE = f"""
-[ -e {RULES} ] || [ -e {RULES}.new ] || exit 0
-if [ -e {_UNIT_FILE} ]; then systemctl disable --quiet --now {SERVICE}; fi
-rm -f {_UNIT_FILE}
-systemctl daemon-reload
-if /usr/sbin/nft list table {TABLE} >/dev/null 2>&1; then /usr/sbin/nft delete table {TABLE}; fi
-rm -f {RULES} {RULES}.new
-"""
+_REMOVAL = "remove the restriction of its ports"
 
 _SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 
@@ -155,6 +107,12 @@ def is_on(cluster: Cluster, survey: Survey) -> bool:
     return _SWITCHES[str(value).lower()]
 
 
+def require_valid(cluster: Cluster) -> None:
+    """Raise UsageError if a setting is not valid."""
+    is_on(cluster, Survey())
+    _sources(cluster, ())
+
+
 def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
     """Yield the nodes whose rules `up` changes. Raises UsageError if a setting is not valid."""
     present = _present(survey)
@@ -186,12 +144,15 @@ def apply(
     outdated, view = _outdated(cluster, current), cluster.view(sessions)
 
     def update(node: Node) -> Iterator[Finding]:
-        if rules := outdated[node.name]:
-            action = "restrict the cluster's ports with nftables"
-            view.output(node, "sh", "-ec", _APPLY, "sh", _UNIT, stdin=rules.text(), action=action)
+        action = "restrict the cluster's ports with nftables"
+        if (rules := outdated[node.name]) is None:
+            view.call(node, port_rules.remove, action=_REMOVAL)
+        elif view.run(node, "test", "-x", port_rules.NFT).rc and (
+            reason := _install_nft(cluster, sessions, node.name)
+        ):
+            yield NoAnswer.for_action(action, node, reason).finding
         else:
-            view.output(node, "sh", "-ec", _REMOVE, action="remove the restriction of its ports")
-        return iter(())
+            view.call(node, port_rules.load, rules.text(), action=action)
 
     if findings := view.for_each([node for node in view.nodes if node.name in outdated], update):
         raise MachineError(
@@ -211,12 +172,10 @@ def remove(
 ) -> None:
     """Remove the rules from servers that leave the cluster. A failure is only a warning."""
     view = cluster.view(sessions)
-
-    def clear(node: Node) -> Iterator[Finding]:
-        view.output(node, "sh", "-ec", _REMOVE, action="remove the restriction of its ports")
-        return iter(())
-
-    for finding in view.for_each([node for node in view.nodes if node.name in names], clear):
+    nodes = [node for node in view.nodes if node.name in names]
+    for finding in view.ask_each(nodes, lambda n: view.call(n, port_rules.remove, action=_REMOVAL))[
+        1
+    ]:
         progress(
             finding.node,
             f"warning: it {finding.problem} ({finding.reason}); if it has one, run `systemctl "
@@ -231,6 +190,16 @@ def follow_removal(cluster: Cluster, sessions: Sessions, progress: Progress) -> 
         apply(cluster, sessions, progress, survey)
     except ProvisionError as error:
         progress("", f"warning: {error.message}; run `provision up` to update the port rules")
+
+
+def _install_nft(cluster: Cluster, sessions: Sessions, name: str) -> str:
+    """Return why that has failed, or "". The package lists are updated only if necessary."""
+    for update in (False, True):
+        args = {"name": "nftables", "install_recommends": False, "update_cache": update}
+        result = call_module(sessions, cluster.target(name), "apt", args, 900, cluster.become(name))
+        if not result.get("failed"):
+            return ""
+    return str(result.get("msg"))
 
 
 def _look_again(cluster: Cluster, sessions: Sessions, earlier: Survey) -> Survey:

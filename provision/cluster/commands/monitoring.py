@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from provision.access.view import NoAnswer, Node
+from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.data import last_backup
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.restart import configure
+from provision.cluster.planning import engines
+from provision.cluster.survey import docker
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.look import look
+from provision.cluster.swarm.restart_steps import ConfigureEngines
 from provision.errors import MachineError, UsageError
 from provision.located import dump_data, plain_yaml
 from provision.machines.store import ClusterStore
@@ -47,8 +52,8 @@ class MonitoringStatus:
         ) and not any(alert.state == "firing" for alert in self.alerts)
 
 
-def install(operation: Operation, node: str | None) -> Node:
-    """Install exporters on all nodes and Prometheus on one of them.
+def plan_installation(operation: Operation, node: str | None) -> list[Step]:
+    """Return the steps that install exporters on all nodes and Prometheus on one of them.
 
     The choice is saved, so that `up` and `bootstrap` keep it. Run the command again to add new
     nodes and to remove old ones.
@@ -58,26 +63,59 @@ def install(operation: Operation, node: str | None) -> Node:
             first manager.
 
     Raises:
-        UsageError: the node does not exist.
-        MachineError: the cluster is not healthy (nothing was changed), or a playbook failed.
+        UsageError: the node does not exist, or Docker's settings conflict with its metrics.
+        MachineError: the cluster is not healthy.
     """
     cluster = operation.cluster
     first_manager = operation.view.managers[0]
     host = cluster.node(node) if node else _saved_prometheus_node(cluster) or first_manager
     has_consul = cluster.has_consul
     operation.require(consul.CHECKS[:1] if has_consul else swarm.CHECKS[:1])
-    _declare(cluster.store, host)
-    last_backup.publish(operation)
-    operation.progress(f"install exporters on all nodes, and Prometheus on {host.name}")
-    configure(operation, "monitoring", variables={} if has_consul else {"monitoring_hosts": "all"})
-    if findings := monitoring.targets(host).settle(operation.view, SETTLE_TIMEOUT):
-        lines = "".join(f"\n  {finding}" for finding in findings)
-        raise MachineError(
-            f"Prometheus is installed, but some metrics are missing "
-            f"after {SETTLE_TIMEOUT:g} s:{lines}",
-            hint="run `provision monitoring status` to see the metrics of all nodes",
-        )
-    return host
+    monitored = replace(cluster, variables={**cluster.variables, "monitoring": True})
+    survey = look(monitored, operation.sessions, parts=engines.PARTS)
+    if any(answer.docker.get("conflicts") for answer in survey.nodes.values()):
+        docker.refuse(monitored, survey)
+    previous = _read_variables(cluster.store).get("monitoring_host")
+    expected = engines.restarts(survey, everywhere=not previous)
+    if previous and previous != host.name:
+        expected += [Effect("stop", "program", "Prometheus", str(previous), "its metrics stay")]
+    variables = {} if has_consul else {"monitoring_hosts": "all"}
+    configuration = ConfigureEngines("monitoring", (), expected, variables)
+    actions = Declare(host), configuration, AwaitMetrics(host)
+    return [replace(a.bound(operation, terminal_only=True), repairs=False) for a in actions]
+
+
+@dataclass(frozen=True, slots=True)
+class Declare(Action[Operation]):
+    host: Node
+
+    def describe(self) -> str:
+        return f"save {self.host.name} as the node of Prometheus"
+
+    def run(self, operation: Operation, /) -> None:
+        store, name = operation.cluster.store, self.host.name
+        variables = {**_read_variables(store), "monitoring": True, "monitoring_host": name}
+        store.write_file(_variables_file(store), dump_data(variables))
+        last_backup.publish(operation)
+        operation.progress(f"install exporters on all nodes, and Prometheus on {name}")
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitMetrics(Action[Operation]):
+    host: Node
+
+    def describe(self) -> str:
+        return "wait until Prometheus has the metrics of all nodes"
+
+    def run(self, operation: Operation, /) -> Node:
+        if findings := monitoring.targets(self.host).settle(operation.view, SETTLE_TIMEOUT):
+            lines = "".join(f"\n  {finding}" for finding in findings)
+            raise MachineError(
+                f"Prometheus is installed, but some metrics are missing "
+                f"after {SETTLE_TIMEOUT:g} s:{lines}",
+                hint="run `provision monitoring status` to see the metrics of all nodes",
+            )
+        return self.host
 
 
 def prometheus_of(cluster: Cluster) -> Node:
@@ -118,11 +156,6 @@ def _saved_prometheus_node(cluster: Cluster) -> Node | None:
     """Return the node that is saved as the host of Prometheus."""
     name = _read_variables(cluster.store).get("monitoring_host")
     return cluster.node(str(name)) if name else None
-
-
-def _declare(store: ClusterStore, node: Node) -> None:
-    variables = {**_read_variables(store), "monitoring": True, "monitoring_host": node.name}
-    store.write_file(_variables_file(store), dump_data(variables))
 
 
 def _read_variables(store: ClusterStore) -> Mapping[str, object]:

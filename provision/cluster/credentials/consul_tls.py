@@ -28,6 +28,7 @@ from provision.inventory import load_inventory
 from provision.located import dump_data
 from provision.machines.store import ClusterStore
 
+LOST_KEY_HINT = "restore the key, because the nodes do not trust another authority"
 DATACENTER = "dc1"
 """The default in Consul and in the role."""
 
@@ -85,7 +86,7 @@ def issue(
         write: writes a file that only its owner can read.
         name: the name of the authority.
     """
-    refuse_lost_key(files, "restore the key, because the nodes do not trust another authority")
+    refuse_lost_key(files, LOST_KEY_HINT)
     authority = files.read(files.authority)
     if authority is None or authority.days_left() <= 0:
         authority = certificates.new_authority(name)

@@ -144,11 +144,7 @@ def ensure(cluster: Cluster, *, renew: Collection[str] = (), renew_client: bool 
     """
     files = TlsFiles.of(cluster.store)
     if not renew_client:
-        refuse_lost_key(
-            files,
-            "restore the key, or run `provision machine regenerate-certs --client-certs NODE` to "
-            "create a new authority for all machines",
-        )
+        refuse_lost_key(files)
     authority = None if renew_client else files.read(files.authority)
     new_authority = authority is None or authority.days_left() < RENEW_BEFORE
     if authority is None or new_authority:
@@ -218,7 +214,7 @@ def client_files(cluster: Cluster, machine: str) -> TlsFiles:
     return files
 
 
-def refuse_lost_key(files: TlsFiles, hint: str) -> None:
+def refuse_lost_key(files: TlsFiles, hint: str = "") -> None:
     """Refuse to replace an authority whose key is missing.
 
     Raises:
@@ -228,7 +224,9 @@ def refuse_lost_key(files: TlsFiles, hint: str) -> None:
     if certificate.exists() and not key.exists():
         raise UsageError(
             f"the key of the certificate authority {certificate} is missing",
-            hint=hint,
+            hint=hint
+            or "restore the key, or run `provision machine regenerate-certs --client-certs NODE` "
+            "to create a new authority for all machines",
         )
 
 

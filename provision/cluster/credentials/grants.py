@@ -99,6 +99,16 @@ class Grants:
             UsageError: the name is not valid, a revocation is not complete, or another person has
                 the same key.
         """
+        existing_grant = self.require_valid(name, ssh_keys)
+        folder = self._folder / name
+        self._ensure_certificate(name, folder)
+        if ssh_keys or existing_grant is None:
+            self._write_ssh_keys(name, folder, ssh_keys)
+        self.write_variables()
+        return self._load(folder)
+
+    def require_valid(self, name: str, ssh_keys: Sequence[str]) -> Grant | None:
+        """Raise the errors of ``add``, and return the existing grant with this name."""
         if not _NAME.fullmatch(name):
             raise UsageError(
                 f"{name!r} is not a valid name",
@@ -120,12 +130,12 @@ class Grants:
                     f"the SSH key already belongs to {owners[key]}",
                     hint="use a separate key per name, so that each one can be revoked",
                 )
-        folder = self._folder / name
-        self._ensure_certificate(name, folder)
-        if ssh_keys or existing_grant is None:
-            self._write_ssh_keys(name, folder, ssh_keys)
-        self.write_variables()
-        return self._load(folder)
+        return existing_grant
+
+    @property
+    def has_spare(self) -> bool:
+        """Return whether a new grant needs no restart of Docker."""
+        return bool(self._spare_authorities())
 
     def mark_revoked(self, grant: Grant) -> None:
         """Mark a grant as revoked, so that playbooks remove it from the nodes."""

@@ -5,21 +5,21 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
-from functools import partial
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import yaml
 
 from provision import hostport
+from provision.access.swarm import answering_manager
 from provision.agent.docker import images
 from provision.agent.docker.registries import full_name, split_name
 from provision.agent.docker.service import with_digest
 from provision.agent.engine_api import Engine
 from provision.agent.task import ModuleFailed
-from provision.cluster.act.playbooks import run_playbooks
-from provision.cluster.act.steps import Step
+from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
+from provision.cluster.common_steps import RunPlaybook
 from provision.cluster.connections.engines import engine_errors, engine_of
 from provision.cluster.credentials import certificates
 from provision.cluster.credentials.docker_tls import RENEW_BEFORE, TlsFiles
@@ -29,11 +29,11 @@ from provision.cluster.images.programs import add_package
 from provision.cluster.images.push import LineProgress, Pushed, push
 from provision.cluster.images.source import ImageSource, archive_source
 from provision.cluster.operation import Operation
+from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 from provision.located import plain_yaml
 from provision.machines.store import ClusterStore
 from provision.runner.events import Subscriber
-from provision.transport.pool import SessionPool
 
 DEFAULT_IMAGE = "provision-registry:2"
 """The image that provision builds from Debian's package."""
@@ -127,42 +127,45 @@ def run(
 
     Raises:
         UsageError: the node does not exist.
-        MachineError: the image could not be copied, or the playbook failed.
+        MachineError: no manager answers, the image could not be copied, or the playbook failed.
     """
 
     def plan(execution: Execution) -> list[Step]:
         registry = _declare(execution.cluster, node, host, port, image)
-        description = f"run the registry {registry.address} on {registry.node}"
-        return [Step(description, partial(install, execution.cluster, registry))]
-
-    def install(cluster: Cluster, registry: Registry) -> Registry:
-        _issue_certificates(cluster, registry)
-        cluster.store.write_file(
-            _variables_file(cluster.store),
-            yaml.safe_dump(
-                {
-                    "registry_node": registry.node,
-                    "registry_host": registry.host,
-                    "registry_port": registry.port,
-                    "registry_image": registry.image,
-                    "registry_tls_files": str(_tls_folder(cluster.store)),
-                }
-            ),
+        answering_manager(execution.operation(Operation).view)  # The registry needs a swarm.
+        has_run = _variables_file(execution.store).exists()
+        old = registry_of(execution.cluster) if has_run else registry
+        effect = Effect("restart", "service", "registry", old.node)
+        if old.node != registry.node:
+            effect = Effect("move", "service", "registry", old.node, "without its images")
+        start = RunPlaybook(
+            "registry",
+            f"run the registry {registry.address} on {registry.node}",
+            expected=[effect] if old != registry else [],
+            hint="run `provision docker service logs registry` to see the registry's output",
         )
-        if registry.image == DEFAULT_IMAGE:
-            _load_default_image(cluster, registry.node, progress)
-        with SessionPool() as sessions:
-            run_playbooks(
-                cluster,
-                ["registry"],
-                sessions=sessions,
-                subscribers=subscribers,
-                hint="run `provision docker service logs registry` to see the registry's output",
-            )
-        return registry
+        return execution.bind([_Prepare(registry, progress), start])
 
-    running: Registry = execute(workspace, name, plan, progress=progress)
-    return running
+    execute(workspace, name, plan, progress=progress, subscribers=subscribers)
+    return registry_of(Cluster.open(workspace, name))
+
+
+@dataclass(frozen=True, slots=True)
+class _Prepare(Action[Operation]):
+    registry: Registry
+    progress: LineProgress
+
+    def describe(self) -> str:
+        return "prepare the registry's certificates, settings and image"
+
+    def run(self, operation: Operation, /) -> None:
+        cluster, registry = operation.cluster, self.registry
+        _issue_certificates(cluster, registry)
+        settings = {**asdict(registry), "tls_files": str(_tls_folder(cluster.store))}
+        variables = {f"registry_{name}": value for name, value in settings.items()}
+        cluster.store.write_file(_variables_file(cluster.store), yaml.safe_dump(variables))
+        if registry.image == DEFAULT_IMAGE:
+            _load_default_image(cluster, registry.node, self.progress)
 
 
 def trust_everywhere(operation: Operation) -> None:

@@ -7,31 +7,35 @@ import itertools
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from provision.cluster import ownership
-from provision.cluster.act.creation import create_missing, prepare
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Step
 from provision.cluster.cluster import Cluster, stored_declaration
+from provision.cluster.common_steps import RunPlaybook
 from provision.cluster.connections.machine_lookup import ClusterMachine, host_vars
 from provision.cluster.credentials import docker_tls
 from provision.cluster.gate.executor import Execution, execute
-from provision.cluster.images.bake import with_baked_images
 from provision.cluster.model.declaration import FIRST_NAMED_INDEX, Declaration, DeclaredNode
 from provision.cluster.model.request import absolute_image, is_same_image
+from provision.cluster.planning.machine_steps import (
+    CreateMachines,
+    Install,
+    PrepareImage,
+    Setup,
+    SetupStep,
+)
 from provision.cluster.project.project_links import linked
 from provision.cluster.servers import require_free
-from provision.cluster.survey import versions
-from provision.cluster.swarm.restart import configure, operation_on
+from provision.cluster.survey.look import look
+from provision.cluster.swarm.restart_steps import effects_of
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import MachineSpec, Progress
 from provision.machines.registry import choose_driver
 from provision.machines.store import ClusterState, ClusterStore
 from provision.runner.events import Subscriber
-from provision.transport.pool import SessionPool
 
 _HOST_NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?")
 
@@ -86,44 +90,41 @@ def create(
 
     def plan(execution: Execution) -> list[Step]:
         execution.cleanup.enter_context(linked(execution.store))
-        cluster = _cluster_with(execution.store, machine, progress)
-        ownership.require_adoptable(cluster)
-        verb = "adopt" if cluster.declaration.node(machine.name).is_server else "create"
+        cluster, names = _cluster_with(execution.store, machine, execution.progress), [machine.name]
+        node, sessions = cluster.declaration.node(machine.name), execution.sessions
+        new = ownership.require_adoptable(cluster, names)
+        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(cluster.store))
+        # New certificates and settings restart an Engine that is already there.
+        restarts = new or (node.name in cluster.endpoints and (machine.engine or machine.tls_sans))
+        asked = cluster.endpoints | new if restarts else {}
+        survey = look(cluster, sessions, parts=["engine"], endpoints=asked, new=new)
+        setup = Setup(cluster, sessions, [node.spec()], progress, subscribers)
+        rename = RunPlaybook("hostname", limit=names).bound(setup.operation)
+        install = Install("docker", names, expected=effects_of(survey, node.name))
         return [
-            Step(f"{verb} {machine.name}", partial(bring_up, cluster), reach=Reach.OWNERSHIP),
-            Step(f"install Docker on {machine.name}", partial(install, cluster)),
+            PrepareImage(True, machine.engine, asks_versions=True).bound(setup),
+            CreateMachines(names).bound(setup),
+            _Claim(machine).bound(setup),
+            *([rename] if node.is_server and machine.rename else []),
+            install.bound(setup, terminal_only=True),
         ]
 
-    def bring_up(cluster: Cluster) -> None:
-        specs = [cluster.declaration.node(machine.name).spec()]
-        prepare(cluster, specs, progress)
-        if cluster.endpoints and versions.CONSUL not in versions.read(cluster.store):
-            with SessionPool() as sessions:
-                versions.renew(cluster, sessions)
-        specs = with_baked_images(
-            cluster, specs, machine.engine, progress=progress, subscribers=subscribers
-        )
-        create_missing(cluster, specs, progress)
+    execute(workspace, cluster_name, plan, progress=progress)
+    return ClusterMachine(Cluster.open(workspace, cluster_name), machine.name)
 
-    def install(cluster: Cluster) -> ClusterMachine:
-        store = cluster.store
-        with SessionPool() as sessions:
-            ownership.require_owner(cluster, sessions)
-        docker_tls.ensure(cluster)
+
+@dataclass(frozen=True, slots=True)
+class _Claim(SetupStep):
+    machine: MachineOptions = field(repr=False)
+
+    def describe(self) -> str:
+        return f"mark {self.machine.name} as this cluster's, and save its settings"
+
+    def run(self, setup: Setup, /) -> None:
+        store, machine = setup.cluster.store, self.machine
+        ownership.require_owner(setup.cluster, setup.sessions)
         if machine.engine:
             store.write_file(host_vars(store, machine.name), dump_data(dict(machine.engine)))
-        cluster_machine = ClusterMachine(cluster, machine.name)
-        with operation_on(cluster, progress, subscribers) as operation:
-            if cluster_machine.driver == "static" and machine.rename:
-                operation.play("hostname", limit=[machine.name])
-            variables = {"docker_warn_of_fallback": False}
-            configure(operation, "docker", [machine.name], variables=variables)
-            for line in versions.finish(cluster, operation.sessions, only=[machine.name]):
-                progress("", f"warning: {line}")
-        return cluster_machine
-
-    created: ClusterMachine = execute(workspace, cluster_name, plan)
-    return created
 
 
 def _cluster_with(store: ClusterStore, machine: MachineOptions, progress: Progress) -> Cluster:

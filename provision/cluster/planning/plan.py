@@ -14,13 +14,17 @@ from typing import Any
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster import servers
 from provision.cluster.act import port_restriction
+from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
-from provision.cluster.data import saved_volumes
+from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.model.shape import Shape, request_of
 from provision.cluster.nodes import resize
+from provision.cluster.nodes.commands import membership_plan
+from provision.cluster.nodes.planning import Request
+from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.planning import inventory_plan
 from provision.cluster.planning.driver_choice import DriverChoice, select_driver
 from provision.cluster.planning.dry_run import changed_variables, playbook_changes
@@ -42,15 +46,9 @@ from provision.cluster.survey import (
 )
 from provision.cluster.survey.addresses import ServerAddresses
 from provision.cluster.survey.changes import Change, Effect
-from provision.cluster.survey.look import (
-    PARTS,
-    SECTIONS,
-    look,
-    split_by_state,
-    surviving_disks,
-    with_disks,
-)
+from provision.cluster.survey.look import PARTS, SECTIONS, look, split_by_state, surviving_disks
 from provision.cluster.survey.model import Survey
+from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.errors import ProvisionError
 from provision.machines.driver import ClusterSpec, Machine, MachineSpec, MachineState, Progress
 from provision.machines.store import ClusterStore
@@ -110,6 +108,10 @@ class Plan:
         """Return the names of the nodes whose machines restart."""
         return [change.node for change in self.changes if change.program == "machine"]
 
+    @property
+    def software(self) -> str:
+        return "Docker and Consul" if self.new.has_consul else "Docker"
+
     def cost(self) -> str:
         """Return how the number of tolerated failures changes, or "" if it stays the same."""
         if self.old is None or len(self.old.managers) == len(self.new.managers):
@@ -132,6 +134,7 @@ class Proposal:
         present: the cluster as it is saved; None if it is new.
         specs: the machines. A new server's has the host key with which it was surveyed.
         failures: the errors of new servers that cannot be surveyed. `up` cannot adopt them.
+        departures: the steps that promote, demote and remove nodes of the saved cluster.
     """
 
     plan: Plan
@@ -141,6 +144,7 @@ class Proposal:
     choice: DriverChoice
     specs: Sequence[MachineSpec]
     failures: Mapping[str, ProvisionError]
+    departures: Sequence[Action[Operation]] = ()
 
 
 def plan(
@@ -162,7 +166,7 @@ def plan(
     Raises:
         UsageError: `up` would refuse.
     """
-    with SessionPool() as sessions:
+    with SessionPool() as sessions, convert_no_answer():
         proposal = propose(
             ClusterStore(workspace, name),
             request_of(options, name),
@@ -181,7 +185,7 @@ def plan(
 def propose(
     store: ClusterStore,
     request: ClusterRequest,
-    sessions: Sessions,
+    sessions: SessionPool,
     *,
     driver: str | None,
     driver_options: Mapping[str, str],
@@ -189,6 +193,7 @@ def propose(
     project: ProjectFile | None,
     variables: Mapping[str, Any] | None,
     progress: Progress = lambda machine, line: None,
+    wait: float = DRAIN_TIMEOUT,
 ) -> Proposal:
     """Survey the nodes and the new servers, and plan the way to the declared cluster.
 
@@ -216,7 +221,7 @@ def propose(
     running = split_by_state(cluster.endpoints, machines)[0]
     login_choice.use_requested(cluster, sessions, running)
     resizes = resize.changes(cluster, machines, request) if present else []
-    new_servers, failures = servers.find_new(cluster, _drivers_view(cluster), progress)
+    new_servers, failures = servers.find_new(cluster, drivers_view(cluster), progress)
     preview = replace(cluster, endpoints={**cluster.endpoints, **new_servers})
     endpoints, skip = split_by_state(cluster.endpoints, machines)
     skip = {name: reason for name, reason in skip.items() if name not in new_servers}
@@ -239,6 +244,10 @@ def propose(
     server_addresses = addresses.assign(preview, survey, cluster.endpoints, install=install)
     refuse(preview, survey, install=install)
     inventory_plan.refuse(present, preview, survey)
+    if present and not store.imported.exists():
+        docker_tls.refuse_lost_key(docker_tls.TlsFiles.of(store))
+        if cluster.has_consul and not declaration.insecure_consul:
+            docker_tls.refuse_lost_key(consul_tls.files_of(store), consul_tls.LOST_KEY_HINT)
     restarting = {change.node for change in resizes if change.program}
     resize.refuse_too_small(
         preview, sessions, survey, [m for m in machines if m.name in restarting]
@@ -250,14 +259,16 @@ def propose(
     result = compare(before, cluster.declaration, states)
     if present and before and before.has_consul and not cluster.has_consul:
         refuse_running_agents(inventory_plan.carry(present, cluster), sessions)
-    if present and (leaving := result.nodes("remove")):
-        survey = with_disks(survey, present, machines, leaving)
-        effects.refuse_stranded(survey, leaving)
-        losses = effects.of_removal(survey, leaving) + saved_volumes.of_removal(store, leaving)
-        result = replace(result, effects=losses)
+    departures: Sequence[Action[Operation]] = ()
+    if present and result.reduces:
+        saved = Operation(inventory_plan.carry(present, cluster), sessions, partial(progress, ""))
+        promoted, demoted, removed = map(result.nodes, ("promote", "demote", "remove"))
+        membership = Request(promoted, demoted, removed, force_cost=True, wait=wait)
+        departures = membership_plan(saved, membership)
     if present:
+        losses = [effect for action in departures for effect in action.effects()]
         returning = _of_lost_machines(present, machines, survey, result.nodes("create"))
-        result = replace(result, effects=[*result.effects, *returning])
+        result = replace(result, effects=[*losses, *returning])
     changes = [_with_contents(change, survey) for change in result.changes]
     changes += resizes
     changes += [*_undeclared(cluster, request), *inventory_plan.changes(present, preview)]
@@ -280,7 +291,7 @@ def propose(
         for spec in cluster.declaration.specs()
     ]
     specs = [_with_addresses(spec, preview) for spec in specs]
-    return Proposal(result, survey, cluster, present, choice, specs, failures)
+    return Proposal(result, survey, cluster, present, choice, specs, failures, departures)
 
 
 def _of_lost_machines(
@@ -368,13 +379,15 @@ def with_dry_run(proposal: Proposal, sessions: Sessions) -> Plan:
 
 
 def _with_changes(plan: Plan, changes: Iterable[Change], survey: Survey) -> Plan:
-    """Return a plan with more changes, and with the effects of their restarts of Docker."""
+    """Return a plan with more changes, and with their effects."""
     all_changes, all_effects = list(plan.changes), list(plan.effects)
     for change in changes:
         restarts = {(other.node, other.program) for other in all_changes if other.program}
         if (change.node, change.program) in restarts or change in all_changes:
             continue
         all_changes.append(change)
+        if subject := {"demote": "role", inventory_plan.APPLY: "settings"}.get(change.verb):
+            all_effects.append(Effect("replace", "the", subject, change.node, change.details))
         if change.program in ("docker", "machine"):
             all_effects += restart.of_restart(survey, [change.node])
             all_effects += effects.of_temporary_containers(survey, change.node)
@@ -398,10 +411,10 @@ def _machines(present: Cluster | None, cluster: Cluster) -> list[Machine]:
     """Return the existing machines. Raises UsageError if they belong to another workspace."""
     if present is not None:
         return present.driver.machines(present.spec)
-    return cluster.driver.machines(_drivers_view(cluster))
+    return cluster.driver.machines(drivers_view(cluster))
 
 
-def _drivers_view(cluster: Cluster) -> ClusterSpec:
+def drivers_view(cluster: Cluster) -> ClusterSpec:
     """Return the cluster's description for drivers, without creating its key and its ID."""
     store = cluster.store
     identity = store.ensure_identity() if store.identity_file.exists() else "new"

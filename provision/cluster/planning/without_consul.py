@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-from provision.access.view import Finding, Node
+from provision.agent.ownership import has_own_consul
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import declared_variables
 from provision.errors import UsageError
@@ -12,11 +10,6 @@ from provision.transport.session import Sessions
 
 _DEPENDENT_SWITCHES = ("consul_dns", "consul_services")
 
-# The first line of either file tells the role's agents from those of other clusters.
-_HAS_OWN_AGENT = """
-if grep -qs '^# Written by role consul' /etc/consul.d/consul.hcl /etc/consul.d/join.hcl &&
-  { systemctl is-active --quiet consul || systemctl is-enabled --quiet consul; }; then echo yes; fi
-"""
 _STOP_AGENTS = (
     "provision run all -b -m shell -a "
     "'systemctl disable --now consul; systemctl reset-failed consul || true'"
@@ -52,21 +45,18 @@ def refuse_running_agents(cluster: Cluster, sessions: Sessions) -> None:
     either, because later removals of nodes would no longer protect their quorum.
     """
     view = cluster.view(sessions)
-
-    def find_agent(node: Node) -> Iterator[Finding]:
-        if view.output(node, "sh", "-c", _HAS_OWN_AGENT, action="look for Consul").strip():
-            yield Finding(node.name, "runs Consul")
-
-    findings = view.for_each(view.nodes, find_agent)
+    answers, unknown = view.ask_each(
+        view.nodes, lambda node: view.call(node, has_own_consul, action="look for Consul")
+    )
     problem = f"cluster '{cluster.name}' cannot be declared without Consul"
-    if unknown := [finding for finding in findings if finding.problem != "runs Consul"]:
+    if unknown:
         raise UsageError(
             f"{problem} until all nodes answer: {'; '.join(map(str, unknown))}",
             hint="run `provision up --consul --no-install` to start the machines first",
         )
-    if findings:
+    if names := [node.name for node in answers if answers[node]]:
         raise UsageError(
             f"{problem}, because Consul runs or starts at boot on "
-            f"{', '.join(finding.node for finding in findings)}; nothing was changed",
+            f"{', '.join(names)}; nothing was changed",
             hint=f"run `{_STOP_AGENTS}` first if nothing needs Consul; its data stays on the nodes",
         )

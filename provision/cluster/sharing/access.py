@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
 import socket
 import ssl
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 from provision import hostport
 from provision.access.view import Finding, NoAnswer, Node
-from provision.cluster.act.steps import Step
+from provision.agent import ownership
+from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import node_ports
 from provision.cluster.consul import rotate as consul_rotation
@@ -21,7 +20,13 @@ from provision.cluster.credentials import docker_tls
 from provision.cluster.credentials.docker_tls import TlsFiles
 from provision.cluster.credentials.grants import Grant, Grants
 from provision.cluster.gate.executor import Execution, execute
-from provision.cluster.operation import ConsulOperation, SwarmOperation, convert_no_answer
+from provision.cluster.operation import (
+    ConsulOperation,
+    Operation,
+)
+from provision.cluster.planning import engines
+from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.look import look
 from provision.cluster.swarm import credentials
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.restart import configure
@@ -71,19 +76,17 @@ def grant(
         UsageError: the cluster is incomplete or imported, or the name or a key is not valid.
     """
 
-    def run(cluster: Cluster) -> AccessChange:
-        new_grant = Grants(cluster.store).add(person, ssh_keys)
-        docker_tls.ensure(cluster)
-        with closing(_NodeAccess(cluster, progress, subscribers)) as access:
-            access.update_nodes()
-            findings = nodes_refusing(cluster, new_grant) or access.unfinished_restarts()
-        return AccessChange(cluster, new_grant, findings)
-
     def plan(execution: Execution) -> list[Step]:
         execution.cluster.require_machines()
-        return [Step(f"give {person} access to all nodes", partial(run, execution.cluster))]
+        grants = Grants(execution.store)
+        is_trusted = grants.require_valid(person, ssh_keys) or grants.has_spare
+        update = _update(execution, restarts=not is_trusted)
+        actions = [_Grant(person, ssh_keys), update, _CheckGrant(person)]
+        return execution.bind(actions, terminal_only=True)
 
-    result: AccessChange = execute(workspace, name, plan)
+    result: AccessChange = execute(
+        workspace, name, plan, progress=progress, subscribers=subscribers
+    )
     return result
 
 
@@ -111,99 +114,133 @@ def revoke(
         MachineError: Consul's secrets could not be replaced. Run the same command again.
     """
 
-    def run(cluster: Cluster, revoked_grant: Grant) -> AccessChange:
-        grants = Grants(cluster.store)
-        grants.mark_revoked(revoked_grant)
-        grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
-        docker_tls.ensure(cluster)
-        with closing(_NodeAccess(cluster, progress, subscribers)) as access:
-            access.update_nodes()
-            access.replace_join_tokens()
-            findings = nodes_accepting(cluster, revoked_grant) or access.unfinished_restarts()
-            if rotate and not findings:
-                access.replace_consul_secrets()
-        if not findings:
-            grants.forget(revoked_grant)
-        return AccessChange(cluster, revoked_grant, findings)
-
     def plan(execution: Execution) -> list[Step]:
-        secrets = "the join tokens and Consul's secrets" if rotate else "the join tokens"
-        text = f"revoke the access of {person}, restart Docker on each node, and replace {secrets}"
-        return [Step(text, partial(run, execution.cluster, Grants(execution.store).find(person)))]
+        execution.operation(Operation)
+        old = Grants(execution.store).find(person)
+        actions = [_Revoke(old), _update(execution, restarts=True), _EndRevocation(old, rotate)]
+        return execution.bind(actions, terminal_only=True)
 
-    result: AccessChange = execute(workspace, name, plan)
+    result: AccessChange = execute(
+        workspace, name, plan, progress=progress, subscribers=subscribers
+    )
     return result
 
 
-class _NodeAccess:
-    """Apply access changes to all nodes.
+def _update(execution: Execution, *, restarts: bool) -> _UpdateNodes:
+    docker_tls.refuse_lost_key(TlsFiles.of(execution.store))
+    survey = look(
+        execution.cluster, execution.sessions, parts=engines.PARTS, skip=execution.stopped
+    )
+    return _UpdateNodes(engines.restarts(survey, everywhere=restarts))
 
-    A failure on one node is reported but not raised, because the final check detects it.
-    """
 
-    def __init__(
-        self, cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
-    ) -> None:
-        self._cluster, self._progress, self._subscribers = cluster, progress, subscribers
-        self._sessions = SessionPool()
-        self._operation = SwarmOperation(
-            cluster, self._sessions, lambda line: progress("", line), subscribers
-        )
+@dataclass(frozen=True, slots=True)
+class _Grant(Action[Operation]):
+    person: str
+    ssh_keys: Sequence[str]
 
-    def update_nodes(self) -> None:
-        """Update the SSH keys and the accepted authorities on all nodes."""
-        with self._reported("access"):
-            self._operation.play("access")
-        for machine in self._cluster.endpoints:
-            with self._reported("tls", machine):
-                configure(self._operation, "tls", [machine])
+    disturbs = False
 
-    def unfinished_restarts(self) -> list[Finding]:
-        """Return the nodes whose restart may have left nodes drained or paused."""
-        return [
-            Finding(node.name, "has not finished the restart of Docker")
-            for node in interrupted(self._operation.view)
-        ]
+    def describe(self) -> str:
+        return f"save the SSH key and the certificate of {self.person}"
 
-    @contextmanager
-    def _reported(self, playbook: str, machine: str = "") -> Iterator[None]:
+    def run(self, operation: Operation, /) -> None:
+        Grants(operation.cluster.store).add(self.person, self.ssh_keys)
+
+
+@dataclass(frozen=True, slots=True)
+class _Revoke(Action[Operation]):
+    grant: Grant
+
+    def describe(self) -> str:
+        return f"revoke the access of {self.grant.name}"
+
+    def run(self, operation: Operation, /) -> None:
+        grants = Grants(operation.cluster.store)
+        grants.mark_revoked(self.grant)
+        grants.refill()  # The Engines restart anyway, so add spare authorities for later grants.
+
+
+@dataclass(frozen=True, slots=True)
+class _UpdateNodes(Action[Operation]):
+    """A failure on one node is reported but not raised, because the final check detects it."""
+
+    expected: Sequence[Effect]
+
+    disturbs = False
+
+    def describe(self) -> str:
+        return "update the SSH keys and the accepted authorities on all nodes"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, operation: Operation, /) -> None:
+        @contextmanager
+        def reported(subject: str) -> Iterator[None]:
+            try:
+                yield
+            except ProvisionError as error:
+                operation.progress("; ".join(filter(None, (f"{subject}: {error}", error.hint))))
+
+        docker_tls.ensure(operation.cluster)
+        with reported("access"):
+            operation.play("access")
+        for machine in operation.cluster.endpoints:
+            with reported(f"{machine}: tls"):
+                configure(operation, "tls", [machine])
+
+
+@dataclass(frozen=True, slots=True)
+class _CheckGrant(Action[Operation]):
+    person: str
+
+    disturbs = False
+
+    def describe(self) -> str:
+        return f"check that all nodes accept {self.person}"
+
+    def run(self, operation: Operation, /) -> AccessChange:
+        cluster, new = operation.cluster, Grants(operation.cluster.store).find(self.person)
+        return AccessChange(cluster, new, nodes_refusing(cluster, new) or _unfinished(operation))
+
+
+@dataclass(frozen=True, slots=True)
+class _EndRevocation(Action[Operation]):
+    """New secrets of Consul are useless while the person can still read them on a node."""
+
+    grant: Grant
+    rotate: bool
+
+    def describe(self) -> str:
+        text = f"replace the join tokens, and check that all nodes refuse {self.grant.name}"
+        return f"{text}; then replace Consul's secrets" if self.rotate else text
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("restart", "Consul", "agents", "one node at a time")] if self.rotate else []
+
+    def run(self, operation: Operation, /) -> AccessChange:
+        cluster, progress = operation.cluster, operation.progress
         try:
-            yield
-        except ProvisionError as error:
-            self._progress(machine, "; ".join(filter(None, (f"{playbook}: {error}", error.hint))))
-
-    def replace_join_tokens(self) -> None:
-        try:
-            credentials.rotate_tokens(self._operation)
+            credentials.rotate_tokens(operation)
         except NoAnswer as error:
-            self._progress("", f"the swarm's join tokens were not replaced: {error}")
+            progress(f"the swarm's join tokens were not replaced: {error}")
+        findings = nodes_accepting(cluster, self.grant) or _unfinished(operation)
+        if self.rotate and not findings:
+            consul = ConsulOperation(cluster, operation.sessions, progress, operation.subscribers)
+            consul_rotation.every_secret(consul)
+        if not findings:
+            Grants(cluster.store).forget(self.grant)
+        return AccessChange(cluster, self.grant, findings)
 
-    def replace_consul_secrets(self) -> None:
-        with convert_no_answer():
-            consul_rotation.every_secret(
-                ConsulOperation(
-                    self._cluster,
-                    self._sessions,
-                    lambda line: self._progress("", line),
-                    self._subscribers,
-                )
-            )
 
-    def close(self) -> None:
-        self._sessions.close()
+def _unfinished(operation: Operation) -> list[Finding]:
+    """Return the nodes whose restart may have left nodes drained or paused."""
+    nodes = interrupted(operation.view)
+    return [Finding(node.name, "has not finished the restart of Docker") for node in nodes]
 
 
 _TIMEOUT = 10.0
-
-# Search the files of all accounts, because somebody may have added the key to another account.
-_FIND_KEY = r"""
-cut -d: -f6 /etc/passwd | sort -u | while read -r home; do
-    for file in "$home/.ssh/authorized_keys" "$home/.ssh/authorized_keys2"; do
-        [ -f "$file" ] && grep -qF -- "$KEY" "$file" && echo "$file"
-    done
-done
-exit 0
-"""
 
 
 def nodes_accepting(cluster: Cluster, grant: Grant) -> list[Finding]:
@@ -226,10 +263,12 @@ def _check_nodes(cluster: Cluster, grant: Grant, *, accepted: bool) -> list[Find
 
         def check(node: Node) -> Iterator[Finding]:
             for key in grant.ssh_keys:
-                script = f"KEY={shlex.quote(key.split()[1])}{_FIND_KEY}"
-                files_with_key = view.output(
-                    node, "sh", "-c", script, action="search its authorized keys"
-                ).split()
+                files_with_key = view.call(
+                    node,
+                    ownership.files_with_key,
+                    key.split()[1],
+                    action="search its authorized keys",
+                )
                 if accepted and not files_with_key:
                     yield Finding(node.name, f"does not accept {grant.name}'s SSH key")
                 if not accepted and files_with_key:

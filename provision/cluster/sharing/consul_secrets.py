@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from provision.access import units
 from provision.access.view import ClusterView, Finding, Node
 from provision.agent.survey.owner import CONSUL_CONFIG
 from provision.cluster.cluster import GOSSIP_KEY, Cluster
@@ -108,7 +109,7 @@ def regain(operation: ConsulOperation, agents: Mapping[str, Agent]) -> None:
     cluster, view = operation.cluster, operation.view
     for node in view.nodes:
         if node.name in agents:
-            operation.run(node, "systemctl start --no-block consul")
+            units.start(view, node, "consul")
     files = consul_tls.files_of(cluster.store)
     if files.read(files.authority) is None:
         files.authority[0].unlink(missing_ok=True)

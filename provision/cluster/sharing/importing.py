@@ -10,22 +10,23 @@ import dataclasses
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 from provision.cluster import journal
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.credentials import consul_tls, docker_tls
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.model.declaration import DeclaredNode, with_each_node
+from provision.cluster.ownership import announce_home
 from provision.cluster.project.project_links import linked
 from provision.cluster.sharing import origin as origins
 from provision.cluster.sharing import routes, sealed
 from provision.cluster.sharing.exporting import CLUSTER_KEY, Bundle
 from provision.cluster.sharing.ssh_keys import find_private_key
+from provision.cluster.survey.changes import Effect
 from provision.errors import UsageError
 from provision.located import dump_data
 from provision.machines.driver import Endpoint
@@ -91,17 +92,47 @@ def import_cluster(
     def plan(execution: Execution) -> list[Step]:
         execution.cleanup.enter_context(linked(execution.store))
         _refuse_overwrite(execution.store, bundle, take_over=take_over)
-        verb, run = ("take over", _take_over) if take_over else ("import", _import_as_guest)
-        return [
-            Step(
-                f"{verb} cluster {name}",
-                partial(run, execution.store, bundle, ssh_key),
-                reach=Reach.WORKSPACE,
-            )
-        ]
+        is_home = execution.store.state_file.exists() and not execution.store.imported.exists()
+        return [_Import(bundle, ssh_key, take_over, is_home).bound(execution.store)]
 
     imported: Imported = execute(workspace, name, plan)
     return imported
+
+
+def announce(cluster: Cluster) -> list[str]:
+    """Finish a takeover, and return the nodes that did not answer. This needs the saved cluster."""
+    return list(execute(cluster.store.root, cluster.name, lambda e: [_Announce().bound(e.cluster)]))
+
+
+@dataclass(frozen=True, slots=True)
+class _Import(Action[ClusterStore]):
+    bundle: Bundle = dataclasses.field(repr=False)
+    ssh_key: Path | None
+    take_over: bool
+    is_home: bool
+
+    reach = Reach.WORKSPACE
+
+    def describe(self) -> str:
+        return f"{'take over' if self.take_over else 'import'} cluster {self.bundle.state.cluster}"
+
+    def effects(self) -> Sequence[Effect]:
+        return [Effect("replace", "the", "cluster's state in this workspace")] * self.is_home
+
+    def run(self, store: ClusterStore, /) -> Imported:
+        save = _take_over if self.take_over else _import_as_guest
+        return save(store, self.bundle, self.ssh_key)
+
+
+class _Announce(Action[Cluster]):
+    reach = Reach.OWNERSHIP
+    disturbs = False
+
+    def describe(self) -> str:
+        return "tell the nodes their new home"
+
+    def run(self, cluster: Cluster, /) -> list[str]:
+        return announce_home(cluster)
 
 
 def _import_as_guest(store: ClusterStore, bundle: Bundle, ssh_key: Path | None) -> Imported:

@@ -6,16 +6,18 @@ The nodes and their roles are read from the machines. The secrets that no node h
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from provision.access.swarm import Member, members
+from provision.access.swarm import Member, members, node_name
 from provision.access.view import NoAnswer
 from provision.cluster import journal, ownership
-from provision.cluster.act.steps import Reach, Step
+from provision.cluster.act.creation import raise_failures
+from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections import login_choice
 from provision.cluster.credentials import consul_tls, docker_tls
@@ -27,9 +29,12 @@ from provision.cluster.model.declaration import (
     NodeDefaults,
 )
 from provision.cluster.model.request import default_managers
-from provision.cluster.operation import ConsulOperation, SwarmOperation
+from provision.cluster.operation import ConsulOperation, Operation, SwarmOperation
+from provision.cluster.planning import engines
+from provision.cluster.planning.plan import drivers_view
 from provision.cluster.project.project_file import ProjectFile
 from provision.cluster.project.project_links import linked
+from provision.cluster.servers import find_new
 from provision.cluster.sharing import consul_secrets
 from provision.cluster.sharing.consul_secrets import Agent
 from provision.cluster.survey import addresses, host_names, owner
@@ -83,9 +88,58 @@ def reclaim(
         execution.cleanup.enter_context(linked(execution.store))
         cluster, identity = _find(execution.store, servers, driver_options or {}, project)
         cluster.use_settings(project, variables)
-        return [_step(cluster, partial(run, cluster, identity, execution.sessions))]
+        survey = _preview(cluster, execution.sessions, execution.progress)
+        names = cluster.declaration.names
+        restarts = engines.restarts(survey, everywhere=True)
+        unknown = [name for name in names if name not in survey.nodes]
+        restarts += [Effect("restart", "all", "services and containers", node) for node in unknown]
+        question = (
+            "Settings that are not in provision.yaml return to their defaults. Manage cluster "
+            f"'{name}' from this workspace?"
+        )
+        operation = SwarmOperation(cluster, execution.sessions, partial(progress, ""), subscribers)
+        context = _Context(operation, progress)
+        return [
+            _TakeOwnership(", ".join(names), identity).bound(context, question),
+            _RegainConsul().bound(context),
+            _RegainDocker(restarts).bound(context, terminal_only=True),
+        ]
 
-    def run(cluster: Cluster, identity: str, sessions: SessionPool) -> Cluster:
+    reclaimed: Cluster = execute(workspace, name, plan, consent=consent, progress=progress)
+    return reclaimed
+
+
+@dataclass(slots=True)
+class _Context:
+    """The first step reads the nodes, because created machines need a new key for that."""
+
+    operation: Operation
+    progress: Progress
+    survey: Survey = field(default_factory=Survey)
+    agents: Mapping[str, Agent] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class _TakeOwnership(Action[_Context]):
+    names: str
+    identity: str
+
+    reach = Reach.OWNERSHIP
+
+    def describe(self) -> str:
+        return f"reclaim {self.names}"
+
+    def effects(self) -> Sequence[Effect]:
+        return [
+            Effect("keep", "all", "services, volumes and Consul keys", self.names),
+            Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
+            Effect("replace", "all", "certificates"),
+            Effect("stop", "the", "access of other workspaces, exports and grants"),
+        ]
+
+    def run(self, context: _Context, /) -> None:
+        cluster, sessions = context.operation.cluster, context.operation.sessions
+        identity, progress = self.identity, context.progress
         store = cluster.store
         has_state = store.state_file.exists()
         if identity:  # The driver accepts only containers with this ID.
@@ -117,20 +171,70 @@ def reclaim(
         store.take_over(after=max(mark.taken_over for mark in marks.values()))
         consul_secrets.keep_settings(cluster, agents)
         cluster.save()
-        project.store_variables(store)
+        cluster.project.store_variables(store)
         marks = {node: ownership.new_mark(cluster, node, m.parts) for node, m in marks.items()}
         if failures := ownership.write_marks(cluster, sessions, survey, marks):
             raise MachineError("; ".join(map(str, failures)), hint="run the same command again")
-        report = partial(progress, "")
-        if agents:
-            consul_secrets.regain(ConsulOperation(cluster, sessions, report, subscribers), agents)
-        consul_tls.ensure(cluster)
-        _regain_docker(SwarmOperation(cluster, sessions, report, subscribers), survey)
-        journal.RECLAIM.clear(store)
+        context.survey, context.agents = survey, agents
+
+
+class _RegainConsul(Action[_Context]):
+    def describe(self) -> str:
+        return "give Consul new tokens and certificates, if it is formed"
+
+    def run(self, context: _Context, /) -> None:
+        swarm = context.operation
+        if context.agents:
+            consul = ConsulOperation(
+                swarm.cluster, swarm.sessions, swarm.progress, swarm.subscribers
+            )
+            consul_secrets.regain(consul, context.agents)
+        consul_tls.ensure(swarm.cluster)
+
+
+@dataclass(frozen=True, slots=True)
+class _RegainDocker(Action[_Context]):
+    expected: Sequence[Effect]
+
+    def describe(self) -> str:
+        return "save the swarm's unlock key, and give the Engines new certificates"
+
+    def effects(self) -> Sequence[Effect]:
+        return self.expected
+
+    def run(self, context: _Context, /) -> Cluster:
+        operation, cluster, survey = context.operation, context.operation.cluster, context.survey
+        if survey.manager is not None:
+            autolock.save_key(operation)
+        elif any(node.is_in_swarm for node in survey.nodes.values()):
+            operation.progress(
+                "warning: no swarm manager answers, so Docker keeps its old certificates; once "
+                "the swarm works, run `provision swarm unlock-key` if it has autolock, then "
+                "`provision up`"
+            )
+        files = docker_tls.TlsFiles.of(cluster.store)
+        docker_tls.ensure(cluster, renew_client=files.read(files.authority) is None)
+        names = [name for name, node in survey.nodes.items() if node.engine != "absent"]
+        if names and (survey.manager or not any(n.is_in_swarm for n in survey.nodes.values())):
+            restart.configure(operation, "tls", names)
+        journal.RECLAIM.clear(cluster.store)
         return cluster
 
-    reclaimed: Cluster = execute(workspace, name, plan, consent=consent)
-    return reclaimed
+
+def _preview(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
+    """Survey the nodes that accept a login already, and raise the refusals that follow from it."""
+    new, failures = find_new(cluster, drivers_view(cluster), progress)
+    raise_failures(failures, "cannot be reclaimed")
+    known = {n: e for n, e in cluster.endpoints.items() if not e.key_file or e.key_file.exists()}
+    preview = dataclasses.replace(cluster, endpoints=known | new)
+    survey = look(preview, sessions, parts=["engine", "owner"], new=preview.endpoints)
+    _own_marks(cluster, survey)
+    identities = {node.swarm.get("NodeID") for node in survey.nodes.values()} - {None, ""}
+    if survey.manager and len(identities) == len(cluster.declaration.nodes):
+        rows = [row for row in survey.manager.schedule.nodes if row["Status"]["State"] == "ready"]
+        others = {node_name(preview.nodes, row) for row in rows if row["ID"] not in identities}
+        _refuse_missing(cluster, others - survey.nodes.keys())
+    return survey
 
 
 def _find(
@@ -196,21 +300,6 @@ def _declared_image(image: str | None) -> str | None:
     if image is None or not image.startswith("provision"):
         return image
     return next((name for name in RELEASES if name in image and name != DEFAULT_RELEASE), None)
-
-
-def _step(cluster: Cluster, run: Callable[[], Cluster]) -> Step:
-    names = ", ".join(cluster.declaration.names)
-    effects = [
-        Effect("keep", "all", "services, volumes and Consul keys", names),
-        Effect("restart", "Consul", "and Docker", "one node at a time", "for new certificates"),
-        Effect("replace", "all", "certificates"),
-        Effect("stop", "the", "access of other workspaces, exports and grants"),
-    ]
-    question = (
-        "Settings that are not in provision.yaml return to their defaults. Manage cluster "
-        f"'{cluster.name}' from this workspace?"
-    )
-    return Step(f"reclaim {names}", run, effects, question=question, reach=Reach.OWNERSHIP)
 
 
 def _connect(cluster: Cluster, sessions: SessionPool, progress: Progress) -> Survey:
@@ -286,7 +375,15 @@ def _members(
                 token=agents[name].token,
             )
             running |= {str(row["Name"]) for row in rows if row["Status"] == _CONSUL_ALIVE}
-    if missing := sorted(running - survey.nodes.keys()):
+    _refuse_missing(cluster, running - survey.nodes.keys())
+    for name in sorted({member.name for member in swarm} - survey.nodes.keys()):
+        progress(clean(name), "warning: this node is down, and is left out of the cluster")
+    swarm.sort(key=lambda member: member.state == "ready")  # A lost node may have the same name.
+    return {member.name: member for member in swarm if member.name in survey.nodes}
+
+
+def _refuse_missing(cluster: Cluster, names: set[str]) -> None:
+    if missing := sorted(names):
         raise UsageError(
             f"cluster '{cluster.name}' also has the nodes {clean(', '.join(missing))}; nothing was "
             "changed",
@@ -294,10 +391,6 @@ def _members(
             "the host name; if this workspace has an outdated state of the cluster, set "
             "PROVISION_DIR to an empty folder",
         )
-    for name in sorted({member.name for member in swarm} - survey.nodes.keys()):
-        progress(clean(name), "warning: this node is down, and is left out of the cluster")
-    swarm.sort(key=lambda member: member.state == "ready")  # A lost node may have the same name.
-    return {member.name: member for member in swarm if member.name in survey.nodes}
 
 
 def _as_running(
@@ -341,20 +434,3 @@ def _as_running(
         if member.availability in ("active", "pause", "drain"):
             declaration = declaration.with_availability(name, member.availability)
     return declaration
-
-
-def _regain_docker(operation: SwarmOperation, survey: Survey) -> None:
-    """Save the swarm's unlock key, and give the Engines certificates of the new authority."""
-    cluster = operation.cluster
-    if survey.manager is not None:
-        autolock.save_key(operation)
-    elif any(node.is_in_swarm for node in survey.nodes.values()):
-        operation.progress(
-            "warning: no swarm manager answers, so Docker keeps its old certificates; once the "
-            "swarm works, run `provision swarm unlock-key` if it has autolock, then `provision up`"
-        )
-    files = docker_tls.TlsFiles.of(cluster.store)
-    docker_tls.ensure(cluster, renew_client=files.read(files.authority) is None)
-    names = [name for name, node in survey.nodes.items() if node.engine != "absent"]
-    if names and (survey.manager or not any(n.is_in_swarm for n in survey.nodes.values())):
-        restart.configure(operation, "tls", names)

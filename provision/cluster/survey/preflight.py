@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import inspect
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from provision import grouping
-from provision.access.view import ClusterView, Finding, NoAnswer, Node
+from provision.access.view import ClusterView, NoAnswer
 from provision.agent import kernel
 from provision.cluster.cluster import Cluster
 from provision.machines.driver import Progress
@@ -31,18 +30,16 @@ def lacking_features(view: ClusterView, *, elsewhere: bool = False) -> Lacking:
         NoAnswer: a node does not answer.
     """
     own_survey = kernel.survey()
-    surveys: dict[str, kernel.Survey] = {}
-
-    def survey(node: Node) -> Iterator[Finding]:
-        surveys[node.name] = _survey(view, node)
-        return iter(())
-
-    if findings := view.for_each(view.nodes, survey):
+    surveys, findings = view.ask_each(
+        view.nodes,
+        lambda n: kernel.Survey(*view.call(n, kernel.survey, action="examine its kernel")),
+    )
+    if findings:
         raise NoAnswer(findings[0])
     nodes: dict[tuple[kernel.Feature, ...], list[str]] = defaultdict(list)
     for node in view.nodes:
-        lacking = set(surveys[node.name].lacking)
-        if surveys[node.name].boot == own_survey.boot != "":
+        lacking = set(surveys[node].lacking)
+        if surveys[node].boot == own_survey.boot != "":
             # The node is a container on this machine, where all modules of the kernel are visible.
             lacking = set() if elsewhere else lacking & set(own_survey.lacking)
         if lacking:
@@ -86,12 +83,6 @@ def checks(workspace: Path, name: str) -> list[Diagnosis]:
         kernel_features(f"kernel of {', '.join(nodes)}", features)
         for features, nodes in lacking.items()
     ]
-
-
-def _survey(view: ClusterView, node: Node) -> kernel.Survey:
-    program = inspect.getsource(kernel)
-    output = view.output(node, "python3", "-", action="examine its kernel", stdin=program)
-    return kernel.Survey(**json.loads(output))
 
 
 def _warnings_file(store: ClusterStore) -> Path:

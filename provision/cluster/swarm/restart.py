@@ -39,9 +39,7 @@ from provision.cluster.swarm.comeback import (
 )
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, look_at, wait_for_moves
 from provision.errors import MachineError, ProvisionError
-from provision.machines.driver import Progress
-from provision.runner.events import Event, HostFinished, Subscriber
-from provision.transport.pool import SessionPool
+from provision.runner.events import Event, HostFinished
 from provision.verify.checks.swarm import HOLD_LABEL, RESTART_LABEL
 
 NEEDS_RESTART = "docker_needs_restart"
@@ -66,15 +64,6 @@ class Outdated:
             facts = event.result.get("ansible_facts")
             if isinstance(facts, Mapping) and facts.get(NEEDS_RESTART) in (True, "True"):
                 self.nodes.add(event.host)
-
-
-@contextmanager
-def operation_on(
-    cluster: Cluster, progress: Progress, subscribers: Sequence[Subscriber]
-) -> Iterator[Operation]:
-    """Return an operation for the commands on single machines, which open their cluster first."""
-    with SessionPool() as sessions:
-        yield Operation(cluster, sessions, lambda line: progress("", line), subscribers)
 
 
 def configure(

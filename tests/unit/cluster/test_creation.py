@@ -17,8 +17,7 @@ from provision.cluster.connections.machine_lookup import all_machines, find
 from provision.cluster.machine import lifecycle
 from provision.cluster.model.shape import FIRST_NAMED_INDEX, Named, Shape
 from provision.cluster.operation import Operation
-from provision.cluster.planning.plan import compare
-from provision.cluster.up import UpContext, create_machines
+from provision.cluster.planning.machine_steps import CreateMachines, Setup
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import (
     ClusterSpec,
@@ -31,7 +30,6 @@ from provision.machines.driver import (
 from provision.machines.filelock import file_lock
 from provision.machines.static import StaticDriver
 from provision.old_names.nodes import remove
-from provision.report.command_output import CommandOutput
 from provision.transport.pool import SessionPool
 from tests.unit.cluster.static_cluster import static_cluster
 
@@ -136,21 +134,11 @@ def test_up_distinguishes_new_machines_from_started_ones(tmp_path: Path) -> None
     states = {"lab-node-1": MachineState.RUNNING, "lab-node-2": MachineState.STOPPED}
     cluster = static_cluster(tmp_path, {}, shape)
     cluster.driver = MachinesInStates(states)
-    output = CommandOutput()
-    context = UpContext(
-        plan=compare(cluster.declaration, cluster.declaration, states),
-        cluster=cluster,
-        sessions=SessionPool(),
-        output=output,
-        specs=shape.specs("lab"),
-        wait=0,
-        install=False,
-    )
-    phase = output.phase("Machines")
+    setup = Setup(cluster, SessionPool(), shape.specs("lab"), print)
     with cluster.store.lock():
-        create_machines(context, phase)
-    assert list(context.machines.values()) == ["running", "started", "created", "adopted"]
-    assert phase.result == "1 created, 1 adopted, 1 started, 1 running"
+        result = CreateMachines(["lab-node-3", "web"], ["lab-node-2"]).run(setup)
+    assert list(setup.machines.values()) == ["running", "started", "created", "adopted"]
+    assert result == "1 created, 1 adopted, 1 started, 1 running"
 
 
 def cluster_of(workspace: Path, size: int) -> Cluster:

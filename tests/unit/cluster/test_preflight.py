@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import gzip
-import inspect
 import json
-import subprocess
-import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -28,12 +25,11 @@ class Kernels(FakeNodes):
     lacking: dict[str, list[str]]
     boots: dict[str, str] = field(default_factory=dict)
 
-    def run(self, node: str, command: str, stdin: str = "") -> Answer:
-        assert (command, stdin) == ("python3 -", inspect.getsource(kernel))
+    def probe(self, node, function, arguments) -> Answer:
         if node not in self.lacking:
             return Answer(255, "", "no route to host")
         survey = kernel.Survey("6.1", self.boots.get(node, node), self.lacking[node])
-        return Answer(0, json.dumps(survey._asdict()), "")
+        return Answer(0, json.dumps(survey), "")
 
 
 def warnings(store: ClusterStore, kernels: Kernels) -> list[str]:
@@ -79,18 +75,6 @@ def test_a_container_of_this_machine_lacks_only_what_this_machine_lacks(
     }
     # `doctor` has already reported the kernel of this machine.
     assert list(preflight.lacking_features(view, elsewhere=True).values()) == [["n2"]]
-
-
-def test_the_kernel_survey_runs_as_a_standalone_script() -> None:
-    completed = subprocess.run(
-        [sys.executable, "-S", "-E", "-"],
-        input=inspect.getsource(kernel),
-        capture_output=True,
-        text=True,
-        check=True,
-        cwd="/",
-    )
-    assert kernel.Survey(**json.loads(completed.stdout)) == kernel.survey()
 
 
 def write(root: Path, name: str, text: str) -> None:

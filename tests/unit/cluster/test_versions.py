@@ -12,6 +12,7 @@ from provision.cluster.cluster import Cluster
 from provision.cluster.images import bake
 from provision.cluster.machine import create
 from provision.cluster.model.shape import Named, Shape
+from provision.cluster.planning import machine_steps
 from provision.cluster.project.project_file import variables_file
 from provision.cluster.survey import versions
 from provision.errors import DataError, UsageError
@@ -234,8 +235,8 @@ def test_a_new_machine_learns_what_an_old_cluster_runs(
 
     lab.surveys = [DEBIAN] * 3
     monkeypatch.setattr(create, "_cluster_with", lambda *_: lab.cluster)
-    monkeypatch.setattr(create, "prepare", lambda *_: None)
-    monkeypatch.setattr(create, "with_baked_images", stop)
+    monkeypatch.setattr(machine_steps, "prepare", lambda *_: None)
+    monkeypatch.setattr(machine_steps, "with_baked_images", stop)
     machine = create.MachineOptions(lab.cluster.declaration.names[-1])
     with pytest.raises(InterruptedError):
         create.create(tmp_path, "lab", machine, progress=print)

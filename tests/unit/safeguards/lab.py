@@ -39,6 +39,7 @@ from provision.cli.app import run
 from provision.cluster import ownership
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.shape import Shape
+from provision.cluster.planning.dry_run import _Results
 from provision.cluster.swarm.restart import NEEDS_RESTART, Outdated
 from provision.errors import MachineError, Unreachable
 from provision.machines.store import ClusterStore
@@ -55,8 +56,8 @@ _REAL_MODULES = ("data", "data_staging", "restart", "swarm_lock")
 _UNRELATED = """survey.system.refuse survey.system.changes survey.network.refuse
 survey.network_check.preflight survey.preflight.warn survey.versions.prepare survey.versions.finish
 survey.docker.request survey.docker.refuse survey.docker.changes
-commands.bootstrap.copy_to_new_nodes commands.bootstrap.trust_everywhere
-commands.bootstrap.reconcile consul.reconcile.reconcile consul.backup.record_issuer
+commands.bootstrap_steps.copy_to_new_nodes commands.bootstrap_steps.trust_everywhere
+commands.bootstrap_steps.reconcile consul.reconcile.reconcile consul.backup.record_issuer
 images.push.copy_to_new_nodes"""
 """Functions in ``provision.cluster`` that examine or set up what the machines do not have."""
 
@@ -511,7 +512,7 @@ class Lab:
             if options.extra_vars.get("docker_restart", True) and not options.check:
                 self.machines[name].restart_engine()
             result = {"ansible_facts": {NEEDS_RESTART: True}}
-            for subscriber in (s for s in subscribers if isinstance(s, Outdated)):
+            for subscriber in (s for s in subscribers if isinstance(s, Outdated | _Results)):
                 subscriber(HostFinished(task_id=0, host=name, status="ok", result=result))
         self.happen(f"play {playbooks[0]} {options.limit or 'all'}{' --check' * options.check}")
         if playbooks == ["swarm"] and not options.check:

@@ -339,6 +339,9 @@ class Machine:
                 swarm |= (
                     {
                         "ControlAvailable": True,
+                        "Error": ""
+                        if self.swarm.has_leader
+                        else "The swarm does not have a leader.",
                         "Cluster": {"ID": self.swarm.id, "Spec": self.swarm.spec},
                     }
                     if is_manager

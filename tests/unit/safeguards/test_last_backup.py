@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from provision.agent.docker import service_state
-from provision.cluster.commands import monitoring
 from provision.cluster.data.last_backup import LastBackup, publish, record
 from provision.cluster.operation import Operation
 from provision.data.restic import Repository, RepositoryError, needs_creation
@@ -58,11 +57,9 @@ def test_a_cluster_without_backups_exports_no_time_even_on_used_servers(lab, ope
     assert exported() == []
 
 
-def test_new_monitoring_learns_of_an_earlier_backup(lab, operation, exported, monkeypatch):
+def test_new_monitoring_learns_of_an_earlier_backup(lab, exported):
     LastBackup("1970-01-01T01:00:00+00:00", "/backups").write(lab.store)
-    monkeypatch.setattr(monitoring, "configure", lambda *_, **__: sys.exit())
-    with pytest.raises(SystemExit):
-        monitoring.install(operation, None)
+    lab.run("monitoring install")
     assert exported() == [3600] * 3
 
 

@@ -82,7 +82,7 @@ def test_a_home_that_is_made_during_the_question_stays(lab, terminal):
     assert lab.place("shop_db") == 2
 
 
-@pytest.mark.parametrize("line", ["node remove 3", "node replace 3"])
+@pytest.mark.parametrize("line", ["node remove 3", "node replace 3", "up --nodes 2"])
 @pytest.mark.parametrize("event", ["docker_node .*'drain'", "docker_swarm .*'remove'"])
 def test_a_volume_that_docker_creates_in_mid_run_stays(lab, line, event):
     with lab.at(event, lambda: lab[3].start("late", "new")):

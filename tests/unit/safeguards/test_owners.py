@@ -114,7 +114,7 @@ def test_down_dissolves_only_a_swarm_that_the_cluster_has_formed(servers, member
         mark(machine, parts={})
         if machine.index not in members:
             machine.leave()
-    with servers.at("owner.json.new"):
+    with servers.at("write_mark"):
         servers.refuse("bootstrap", "simulated failure", 1)
     servers.run("bootstrap")
     assert {mark(machine)["parts"]["swarm"] for machine in machines} == {

@@ -57,8 +57,13 @@ def host(unformed, repository, monkeypatch):
     monkeypatch.setattr(Machine, "answer", answer)
     monkeypatch.setattr("provision.cluster.act.playbooks.run", play)
     monkeypatch.setattr("provision.machines.docker.network._used_networks", lambda engine: {})
-    monkeypatch.setattr("provision.cluster.up.with_baked_images", lambda _, specs, *a, **k: specs)
-    monkeypatch.setattr("provision.cluster.commands.bootstrap.build_probe_image", lambda *_: [])
+    monkeypatch.setattr(
+        "provision.cluster.planning.machine_steps.with_baked_images",
+        lambda _, specs, *a, **k: specs,
+    )
+    monkeypatch.setattr(
+        "provision.cluster.commands.bootstrap_steps.build_probe_image", lambda *_: []
+    )
     return host
 
 

@@ -1,0 +1,5 @@
+"""Simulated machines have no port rules."""
+
+
+def remove(lab, machine):
+    return None

@@ -1,0 +1,105 @@
+"""The plans of `up`, `bootstrap`, and the commands that share or extend a cluster."""
+
+import json
+
+import pytest
+
+from provision.cluster import journal
+from provision.cluster.gate.executor import Execution
+from provision.cluster.gate.other_project import OtherProject
+from provision.cluster.survey.consent import Consent
+from provision.cluster.up import up
+from provision.errors import UsageError
+
+
+def shrink(lab, prompt, **options):
+    consent = Consent(prompt=prompt)
+    return up(lab.store.root, "lab", {"nodes": 2}, driver=None, consent=consent, **options)
+
+
+@pytest.mark.parametrize("options", ["", "--nodes 1", "--nodes 4"])
+def test_the_dry_run_of_up_shows_the_plan(shop, options):
+    with shop.unchanged():
+        shown = shop.run(f"up --check {options}").removesuffix("dry run: nothing was changed\n")
+        assert shop.run(f"plan {options}").startswith(shown)
+    assert ("nothing would change" in shown) == (not options)
+    assert ("will be deleted: volume data" in shown) == (options == "--nodes 1")
+
+
+def test_the_json_of_a_plan_lists_a_removal_only_as_a_change(lab):
+    plan = json.loads(lab.run("plan --nodes 2 --json"))
+    assert ([change["change"] for change in plan["changes"]], plan["effects"]) == (["remove"], [])
+
+
+def test_a_program_approves_once_and_gets_the_duration_of_each_phase(lab):
+    plans, questions = [], []
+    result = shrink(lab, questions.append, approve=plans.append)
+    assert (len(plans), len(questions), len(result.cluster.endpoints)) == (1, 1, 2)
+    assert (
+        ", ".join(result.seconds)
+        == "Leaving nodes, Node image, Machines, Connections, Restarts, Docker"
+    )
+
+
+def test_up_keeps_data_that_arrives_during_its_question(lab):
+    with pytest.raises(UsageError, match="has changed since the plan"):
+        shrink(lab, lambda question: lab.create_service("a_db", "late"))
+    assert lab.place("a_db") == 3
+
+
+def test_the_removals_are_one_phase_that_also_shows_a_failure(lab):
+    with lab.at("destroy"):
+        assert "✗ Leaving nodes" in lab.run("up --nodes 1 --yes", 1)
+    output = lab.run("up --nodes 1 --yes")
+    assert (output.count("✓ Leaving nodes"), "2 removed" in output) == (1, True)
+
+
+def test_another_project_demotes_no_manager(unformed, monkeypatch):
+    unformed.form(managers=3)
+    other = OtherProject(unformed.store, unformed.folder, is_apart=True)
+    monkeypatch.setattr(OtherProject, "of", lambda store: other)
+    unformed.refuse("plan --managers 1", "belongs to the project")
+    unformed.refuse("up --managers 1 --yes", "belongs to the project")
+
+
+def test_only_unfinished_work_with_a_quorum_needs_the_lock(shop, monkeypatch):
+    locks = []
+    monkeypatch.setattr(Execution, "lock", lambda execution: locks.append(execution.steps))
+    shop.run("up")
+    shop.run("bootstrap")
+    assert not locks
+    journal.CONSUL_JOIN.write(shop.store)
+    shop.swarm.has_leader = False
+    with shop.at("play swarm", lambda: setattr(shop.swarm, "has_leader", True)):
+        shop.run("bootstrap")
+    assert not locks
+    shop.run("bootstrap")
+    assert locks
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("monitoring install nosuch", "no node 'nosuch'"),
+        ("cluster grant 'no name'", "not a valid name"),
+        ("bootstrap -e cluster_allow_from=x", "cluster_allow_from is not valid"),
+        ("up", "the key of the certificate authority"),
+    ],
+)
+def test_a_dry_run_refuses_what_the_command_refuses(lab, line, reason):
+    lab.store.write_file(lab.store.directory / "tls" / "ca.pem", "")
+    lab.refuse(f"{line} --check", reason)
+    lab.refuse(line, reason)
+
+
+@pytest.mark.parametrize("line", ["monitoring install", "cluster grant ann", "cluster reclaim"])
+def test_a_dry_run_names_the_services_that_restart_with_docker(shop, line):
+    with shop.unchanged():
+        assert "will restart: service shop_db on lab-node-2" in shop.run(f"{line} --check")
+
+
+def test_bootstrap_names_the_services_that_a_drain_moves(lab):
+    lab.create_service("a_web", replicas=3)
+    with lab.unchanged():
+        output = lab.run("bootstrap --drain-managers --check")
+    assert "will move: service a_web on lab-node-1" in output
