@@ -7,6 +7,8 @@ import pytest
 from provision.cluster import journal
 from provision.cluster.gate.executor import Execution
 from provision.cluster.gate.other_project import OtherProject
+from provision.cluster.planning import machine_steps
+from provision.cluster.survey.changes import Change, Effect
 from provision.cluster.survey.consent import Consent
 from provision.cluster.up import up
 from provision.errors import UsageError
@@ -103,3 +105,13 @@ def test_bootstrap_names_the_services_that_a_drain_moves(lab):
     with lab.unchanged():
         output = lab.run("bootstrap --drain-managers --check")
     assert "will move: service a_web on lab-node-1" in output
+
+
+def test_up_keeps_a_temporary_volume_that_appears_before_a_restart(lab, monkeypatch):
+    restart, losses = Change("restart", lab[2].name, "restart Docker", program="docker"), []
+    monkeypatch.setattr("provision.cluster.survey.docker.changes", lambda *_: [restart])
+    monkeypatch.setattr(machine_steps, "of_temporary_containers", lambda *_: losses)
+    loss = Effect("delete", "volume", "late", lab[2].name, loses_data=True)
+    with lab.at("true", lambda: losses.append(loss)):
+        assert "will be deleted: volume late" in lab.run("up", 2)
+    assert not lab.seen("play install")
