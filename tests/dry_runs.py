@@ -43,7 +43,7 @@ CHANGING = COMMANDS.keys() - EXEMPT
 ON_REAL_NODES = {
     *("cluster grant", "cluster revoke", "cluster reclaim", "drill", "monitoring install"),
     *("consul restore", "consul rotate", "consul upgrade", "recover consul"),
-    *("deploy example", "image push", "image registry", "swarm rotate-ca", "swarm upgrade"),
+    *("deploy example", "image push", "image registry", "swarm rotate-ca"),
 }
 """The commands whose work cannot be simulated, so that only real nodes show their effects."""
 

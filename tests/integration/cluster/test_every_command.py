@@ -20,7 +20,9 @@ from provision.machines.store import ClusterStore
 from tests.contract.cluster_outputs import DRILL, MONITORING, OF_WEB_EXAMPLE, printed
 from tests.contract.promises import assert_outputs_kept
 from tests.data_keepers import IMPORT_IMAGE, create_writer, lines_written, writer_node
+from tests.dry_runs import ON_REAL_NODES
 from tests.integration.cluster.conftest import CommandLine
+from tests.integration.cluster.effects import announced
 from tests.integration.cluster.existing.servers import PACKAGES, SMALL, command_line
 from tests.integration.cluster.networks import clients
 from tests.integration.command_line import provision
@@ -34,13 +36,20 @@ WITHOUT_NODES = {
     *(f"image {name}" for name in ("node", "rm", "prune", "prepare", "box")),
 }
 ELSEWHERE = {"test": "ci/test_throwaway.py", "image bake": "make node-image"}
-executed = []
+executed, compared = [], set()
 
 
 class Lab(CommandLine):
     def run(self, *arguments, **options):
-        executed.append(" ".join(arguments))
-        return super().run(*arguments, **options)
+        """Run a command. If the simulator cannot, compare its first run with a dry run."""
+        executed.append(line := " ".join(arguments))
+        run = partial(super().run, *arguments, **options)
+        names = {name for name in ON_REAL_NODES - compared if f"{line} ".startswith(f"{name} ")}
+        if not names or "--check" in arguments:
+            return run()
+        compared.update(names)
+        with announced(self, lambda: run("--check").stdout):
+            return run()
 
     def __call__(self, line, *more, **options):
         """Run a command line in which @2 is the name of node 2, and return its output."""
@@ -157,19 +166,9 @@ def test_dry_runs_change_nothing(lab):
         return files, lab("node ls --json"), lab.on(1, "docker ps -q; docker service inspect db")
 
     before = snapshot()
-    for line in (
-        "up --nodes 1",
-        "stop",
-        "down",
-        "node drain 1 --move-data",
-        "node replace 2",
-        "machine kill @1",
-        "cluster backup",
-        "drill restore",
-        "cluster home db --empty",
-    ):
-        output = lab(f"{line} --check")
-        assert "1. " in output and output.endswith("dry run: nothing was changed")
+    # These use the real driver or playbooks. The simulator covers the other commands.
+    for line in ("up --nodes 1", "down", "node replace 2", "drill restore"):
+        assert lab(f"{line} --check").endswith("dry run: nothing was changed")
     assert snapshot() == before
     lab("docker service rm db")
 
@@ -300,6 +299,11 @@ def test_upgrades_leave_a_verified_cluster(lab):
     lab(f"scp @1:{lab.on(1, 'command -v consul')} consul")
     lab("consul upgrade --file consul")
     lab.wait_until_healthy()
+    (lab.folder / "own.yml").write_text(
+        "[{hosts: all, tasks: [{command: touch /run/reboot-required}]}]"
+    )
+    assert "rebooting" in lab("node upgrade 1 --yes --playbook own.yml")
+    lab.wait_until_healthy()
     assert not any(lab.verify().values())
     lab.assert_has_its_data()
     lab("down --yes")
@@ -341,3 +345,4 @@ def commands(group):
 def test_no_command_is_left_out():
     missing = {c for c in commands(cli) if not any(f"{e} ".startswith(f"{c} ") for e in executed)}
     assert missing == {*WITHOUT_NODES, *ELSEWHERE}
+    assert compared == ON_REAL_NODES
