@@ -508,7 +508,12 @@ class Lab:
         return self.consul
 
     def _play(self, playbooks, inventory, options, subscribers, **_):
-        for name in self.outdated if playbooks == ["install"] else ():
+        names = options.limit.split(",") if options.limit else list(self.machines)
+        for name in names if playbooks[0] in ("reboot", "docker_upgrade") else ():
+            self.machines[name].restart_engine()
+            self.machines[name].boots += playbooks == ["reboot"]
+        has_role = playbooks[0] in ("install", "docker", "tls", "monitoring")
+        for name in (name for name in self.outdated if has_role and name in names):
             if options.extra_vars.get("docker_restart", True) and not options.check:
                 self.machines[name].restart_engine()
             result = {"ansible_facts": {NEEDS_RESTART: True}}
