@@ -74,6 +74,7 @@ class Lab:
         logins: the login that each service was sent last.
         events: a line for each request to a machine.
         failing_checks: the names of the health checks that fail.
+        consul_answers: what Consul's agents answer, by path.
         outdated: the names of the nodes whose Docker needs a restart after `up`.
         is_busy: whether containers write whenever the agent has run tar.
     """
@@ -92,6 +93,7 @@ class Lab:
         self.starts, self.accidents, self.events, self.failing_checks = [], [], [], []
         self.is_busy, self.outdated, self.consul = False, [], b"snapshot of the first state"
         self.overlaps, self.registry, self.logins = [], defaultdict(list), {}
+        self.consul_answers = {"/v1/operator/raft/configuration": {"Servers": []}}
         self._hooks, self._lock, self._current = {}, threading.RLock(), None
 
     def __getitem__(self, number):
@@ -400,8 +402,8 @@ class Lab:
         self.happen(f"{machine.name} {module} {args}")
         result = {"changed": True}
         match module, args:
-            case "uri", {"url": url} if url.endswith("/v1/operator/raft/configuration"):
-                return {"status": 200, "content": '{"Servers": []}'}
+            case "uri", {"url": url} if answer := self.consul_answers.get(urlsplit(url).path):
+                return {"status": 200, "content": json.dumps(answer)}
             case "uri", _:
                 return (
                     {"status": 200}
@@ -472,6 +474,8 @@ class Lab:
         with self._on(machine := self._reach(node)):
             if remote.startswith("python3"):
                 output = self._copy(machine, remote, content)
+            elif "$f version" in remote:  # A simulated program contains its own output.
+                output = content.removeprefix(b"#!")
             elif "/v1/snapshot" in remote or "snapshot inspect" in remote:
                 output = self._snapshot(remote, content)
             else:
