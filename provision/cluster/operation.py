@@ -181,11 +181,8 @@ class Operation:
                 )
 
     def run(self, node: Node, script: str, *, stdin: str = "") -> str:
-        """Run a shell script on a node as root, and return its output.
-
-        Raises:
-            MachineError: the script failed.
-        """
+        """Run a shell script as root, for programs of earlier releases. Raises MachineError."""
+        deprecation.warn("Operation.run", "Operation.view.output")
         result = self.view.run(node, "sh", "-ec", script, stdin=stdin)
         if result.rc:
             raise MachineError((result.stderr or result.stdout).strip(), host=node.name)

@@ -7,11 +7,13 @@ import inspect
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from provision import deprecation, old_names
 from provision.cluster import old_up
+from provision.cluster.operation import Operation
 from provision.cluster.up import Up, up
 from provision.errors import Location, UsageError, nearest
 from provision.inventory import Group, Host, load_inventory
@@ -79,6 +81,16 @@ def test_a_check_of_the_first_release_runs() -> None:
     assert [(each.expected, each.found) for each in has_name.findings(view)] == [
         ("a name", "nothing")
     ]
+
+
+def test_an_operation_still_runs_shell_text(capsys: pytest.CaptureFixture[str]) -> None:
+    from provision.access.view import ClusterView, Node
+
+    nodes = FakeNodes()
+    cluster = SimpleNamespace(view=lambda sessions: ClusterView([], nodes))
+    Operation(cluster, None, print).run(Node("n1", "", "worker", ""), "a; b")
+    assert nodes.commands == [("n1", "sh -ec 'a; b'")]
+    assert "`Operation.run` is deprecated" in capsys.readouterr().err
 
 
 def test_an_old_keyword_works_and_warns(capsys: pytest.CaptureFixture[str]) -> None:

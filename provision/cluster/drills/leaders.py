@@ -14,8 +14,7 @@ from provision.cluster.connections.machine_lookup import ClusterMachine
 from provision.cluster.drills import choice
 from provision.cluster.drills.choice import Situation
 from provision.cluster.drills.drill import DrillRun
-from provision.cluster.leaders import consul_leader as consul_leader
-from provision.cluster.leaders import swarm_leader
+from provision.cluster.leaders import consul_leader, swarm_leader
 from provision.errors import MachineError
 
 _NOT_FOUND = 127
