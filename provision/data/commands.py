@@ -12,8 +12,8 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster import journal
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.operation import Operation
+from provision.cluster.placement import pins, returning
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import pins, returning
 from provision.data import contents, observe
 from provision.data.contents import Backup, Item, Result
 from provision.data.inventory.mounts import READ_ONLY, account

@@ -15,10 +15,10 @@ from provision.agent.docker.service_state import is_job, is_periodic
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.operation import SwarmOperation
+from provision.cluster.placement import returning, rules
+from provision.cluster.placement.updates import update
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import pins, returning
 from provision.cluster.swarm import restore as swarm_restore
-from provision.cluster.swarm.homes import update
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, latest_error
 from provision.data.contents import Backup
 from provision.data.observe import observe, observe_swarm
@@ -99,7 +99,7 @@ class Workloads:
         hosts = {old: new for old, new in hosts.items() if old not in hosts.values()}
 
         def renamed(spec: Spec) -> Spec:
-            spec = copy.deepcopy(pins.unpinned(spec))
+            spec = copy.deepcopy(rules.unpinned(spec))
             for index, text in enumerate(homes.constraints(spec)):
                 if (match := _HOST_NAME.fullmatch(text)) and match[2] in hosts:
                     spec["TaskTemplate"]["Placement"]["Constraints"][index] = (

@@ -8,6 +8,7 @@ _FOLDERS = {
     "data": "nodes.saved_volumes nodes.volume_copy",
     "model": "declaration inventory_file quorum request shape sizes upgrade_path",
     "nodes": "former_servers resize",
+    "placement": "swarm.hold swarm.homes swarm.pins swarm.returning",
     "planning": "driver_choice dry_run inventory_plan plan without_consul",
     "project": "project_file project_folders project_links project_roles project_schema workspace",
     "survey": "network_check node_faults preflight software versions",
@@ -29,5 +30,6 @@ MOVED = (
         f"provision.cluster.{name}": f"provision.data.{name.partition('.')[2]}"
         for name in _DATA.split()
     }
+    | {"provision.cluster.swarm.data_homes": "provision.cluster.placement.restored"}
 )
 """Maps each old name of a module to today's."""

@@ -11,7 +11,7 @@ from provision.access import homes
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.registries import split_name
 from provision.agent.docker.stack_specs import STACK_LABEL, Changes, differences
-from provision.cluster.swarm.pins import unpinned
+from provision.cluster.placement.rules import unpinned
 from provision.compose.names import PREDEFINED_NETWORKS
 
 Spec = dict[str, Any]

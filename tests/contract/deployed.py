@@ -25,7 +25,7 @@ from provision.agent.engine_api import Engine
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import manager_of
 from provision.cluster.images.bake import bake
-from provision.cluster.swarm.homes import set_labels
+from provision.cluster.placement.updates import set_labels
 from tests.software import DEBIAN
 from tests.stored.recordings import CREATE_IMAGE
 

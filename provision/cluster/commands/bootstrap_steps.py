@@ -28,9 +28,10 @@ from provision.cluster.images.registry import trust_everywhere
 from provision.cluster.model.declaration import Declaration
 from provision.cluster.node_variables import declared_variables
 from provision.cluster.operation import Operation
+from provision.cluster.placement import returning
 from provision.cluster.survey import network_check
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import aftercare, recover, restart, returning
+from provision.cluster.swarm import aftercare, recover, restart
 from provision.cluster.swarm.autolock import wait_for_managers
 from provision.errors import MachineError, ProvisionError, Unreachable, UsageError
 from provision.report.command_output import CommandOutput, PhaseOutput

@@ -20,10 +20,11 @@ from provision.cluster.nodes.machine_steps import Start
 from provision.cluster.nodes.planning import plan_stop
 from provision.cluster.nodes.snapshot import Snapshot
 from provision.cluster.operation import Operation
+from provision.cluster.placement import pins, returning
 from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import aftercare, outage, pins, returning
+from provision.cluster.swarm import aftercare, outage
 from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState

@@ -27,10 +27,10 @@ from provision.cluster.node_variables import require_readable
 from provision.cluster.nodes.observe import observe
 from provision.cluster.nodes.planning import CANCEL_HINT, plan_replacement
 from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.placement import returning
 from provision.cluster.survey import effects, versions
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.model import Survey, Volume
-from provision.cluster.swarm import returning
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.cluster.swarm.state import data_root
 from provision.cluster.up import up

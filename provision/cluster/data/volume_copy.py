@@ -27,7 +27,7 @@ from provision.cluster.connections import node_ssh
 from provision.cluster.data import archives, saved_volumes
 from provision.cluster.data.saved_volumes import SavedVolumes, Source, archive_name
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.swarm import pins
+from provision.cluster.placement import pins
 from provision.cluster.swarm.state import data_root
 from provision.errors import MachineError, UsageError
 from provision.terminal import clean

@@ -12,7 +12,8 @@ from provision.access.view import ClusterView, NoAnswer
 from provision.cluster import journal
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import outage, recover, restart, returning
+from provision.cluster.placement import returning
+from provision.cluster.swarm import outage, recover, restart
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.upgrade import UPGRADE_LABEL
 from provision.errors import UsageError

@@ -14,9 +14,10 @@ from provision.cluster.model.declaration import Declaration
 from provision.cluster.model.quorum import require_without
 from provision.cluster.nodes.observe import cluster_state, contents
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.placement import hold, pins, returning
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
-from provision.cluster.swarm import aftercare, hold, outage, pins, returning
+from provision.cluster.swarm import aftercare, outage
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.placement import apply_availability, drain, look_at
 from provision.errors import MachineError

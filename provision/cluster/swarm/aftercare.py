@@ -8,7 +8,8 @@ from provision.access import snapshot
 from provision.access.swarm import answering_manager
 from provision.access.view import ClusterView
 from provision.cluster.operation import Operation, convert_no_answer
-from provision.cluster.swarm import homes, restart
+from provision.cluster.placement.updates import replace_tasks
+from provision.cluster.swarm import restart
 from provision.cluster.swarm.restart_steps import RestartEngine
 from provision.errors import MachineError
 from provision.terminal import clean
@@ -72,6 +73,6 @@ def start_stopped(
     """Do so for some or all services, and return whether any was stopped."""
     names = [name for name in services.stopped_services(view) if not only or name in only]
     for name in names:
-        homes.replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
+        replace_tasks(view.engine(answering_manager(view), "restart a service"), name)
         progress(clean(f"note: started service {name} again"))
     return bool(names)

@@ -28,7 +28,7 @@ from provision.access.view import NoAnswer, Node
 from provision.cluster.act.steps import Action
 from provision.cluster.cluster import Cluster
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.homes import update
+from provision.cluster.placement.updates import update
 from provision.cluster.swarm.state import (
     CERTIFICATE,
     DIRECTORY,

@@ -16,7 +16,7 @@ from provision.access.swarm import Member, members, swarm_of, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent import restart as agent
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
-from provision.cluster.swarm import hold
+from provision.cluster.placement import hold
 from provision.cluster.swarm.autolock import has_lost_networks, unlock
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT, Slot, idle_tasks, latest_error
 from provision.errors import MachineError, ProvisionError

@@ -9,7 +9,7 @@ from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import hold
+from provision.cluster.placement import hold
 from provision.errors import MachineError
 from provision.waiting import attempts
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from provision.access.swarm import answering_manager, swarm_of, tasks
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import pins
+from provision.cluster.placement import pins
 from provision.terminal import quantity
 from provision.verify.checks.base import Check
 

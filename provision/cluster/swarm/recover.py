@@ -22,12 +22,13 @@ from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
+from provision.cluster.placement import hold, returning
+from provision.cluster.placement.restored import pin_to_data
+from provision.cluster.placement.updates import replace_tasks
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.look import look_at_machines
 from provision.cluster.survey.model import Survey
-from provision.cluster.swarm import backup, hold, returning
-from provision.cluster.swarm.data_homes import pin_to_data
-from provision.cluster.swarm.homes import replace_tasks
+from provision.cluster.swarm import backup
 from provision.cluster.swarm.state import (
     DAMAGED,
     Identity,

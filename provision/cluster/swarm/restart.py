@@ -20,6 +20,7 @@ from provision.cluster.act.playbooks import run_playbooks
 from provision.cluster.cluster import Cluster
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import Operation, convert_no_answer
+from provision.cluster.placement import hold
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import (
@@ -31,7 +32,7 @@ from provision.cluster.survey.restart import (
     require_manager,
     require_room,
 )
-from provision.cluster.swarm import autolock, hold
+from provision.cluster.swarm import autolock
 from provision.cluster.swarm.comeback import (
     Returning,
     bring_back,

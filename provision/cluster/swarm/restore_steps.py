@@ -16,8 +16,9 @@ from provision.agent.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
+from provision.cluster.placement import hold, pins, returning
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import aftercare, hold, pins, returning
+from provision.cluster.swarm import aftercare
 from provision.cluster.swarm.backup import About
 from provision.cluster.swarm.recover import forget, remove_members
 from provision.cluster.swarm.state import DIRECTORY, copy_to, data_root

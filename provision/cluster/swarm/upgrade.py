@@ -23,9 +23,10 @@ from provision.cluster.common_steps import AwaitHealthy, RunPlaybook
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.node_variables import setting
 from provision.cluster.operation import Operation
+from provision.cluster.placement import hold
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order, is_idle
-from provision.cluster.swarm import hold, rolling
+from provision.cluster.swarm import rolling
 from provision.cluster.swarm.backup import SaveState
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.placement import look_at

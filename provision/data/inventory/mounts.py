@@ -11,7 +11,7 @@ from provision.access import homes
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.stack_specs import STACK_LABEL
 from provision.agent.survey.stored import is_of_the_host, may_hold_data
-from provision.cluster.swarm.homes import allowed
+from provision.cluster.placement.rules import allowed
 from provision.data.contents import Item, Result, kind_of
 from provision.data.snapshot import (
     ANONYMOUS,

@@ -10,9 +10,9 @@ from provision.access.homes import Home
 from provision.agent.docker.service_state import is_job
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
+from provision.cluster.placement import rules
+from provision.cluster.placement.rules import candidates
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import pins
-from provision.cluster.swarm.homes import candidates
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
 from provision.data.contents import kind_of
 from provision.data.snapshot import Snapshot, declared_mounts
@@ -256,7 +256,7 @@ def around(
             for name in others
             if homes.replicas(specs[name]) and (counts := snapshot.replicas_by_node(name))
             if not any(map(homes.is_constraint, homes.constraints(specs[name])))
-            if not homes.setting(specs[name], pins.LABEL)
+            if not homes.setting(specs[name], rules.PIN)
         },
         {name: volumes for name, volumes in snapshot.unnamed.items() if name in (*own, *others)},
     )

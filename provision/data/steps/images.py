@@ -19,7 +19,7 @@ from provision.cluster.connections.engines import engine_errors, engine_of, mana
 from provision.cluster.data import archives
 from provision.cluster.images.names import add_name, version_name
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.homes import update
+from provision.cluster.placement.updates import update
 from provision.data.contents import Backup, Part
 from provision.data.observe import observe_swarm
 from provision.stacks.releases import History

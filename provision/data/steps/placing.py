@@ -17,9 +17,11 @@ from provision.cluster import journal
 from provision.cluster.act.steps import Action
 from provision.cluster.data import archives
 from provision.cluster.operation import Operation
+from provision.cluster.placement import pins, remounts, returning
+from provision.cluster.placement.homes import marked, record
+from provision.cluster.placement.rules import constrained
+from provision.cluster.placement.updates import amend, set_labels, update
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm import pins, remounts, returning
-from provision.cluster.swarm.homes import marked, record, set_labels, update
 from provision.data.contents import Backup, Part
 from provision.errors import MachineError
 from provision.stacks.specs import Spec, put_mount
@@ -135,8 +137,7 @@ def add_mounts(engine: Engine, service: str, mounts: Sequence[Spec]) -> None:
             put_mount(spec, mount["Target"], mount)
         return spec
 
-    for _ in range(2):
-        update(engine, "services", service, mounted)
+    amend(engine, service, mounted)
 
 
 @dataclass(frozen=True)
@@ -247,7 +248,7 @@ class Follow(Action[Operation]):
 
     def run(self, operation: Operation) -> None:
         for service in self.readers:
-            change = partial(remounts.constrained, added=[constraint(self.leader)])
+            change = partial(constrained, added=[constraint(self.leader)])
             update(Homes.read(operation.view).engine, "services", service, change)
 
 

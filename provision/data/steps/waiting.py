@@ -10,8 +10,8 @@ from provision.agent.docker.service_state import assess
 from provision.agent.engine_api import segment
 from provision.cluster.act.steps import Action
 from provision.cluster.operation import Operation
-from provision.cluster.swarm import pins
-from provision.cluster.swarm.homes import allowed
+from provision.cluster.placement import pins
+from provision.cluster.placement.rules import allowed
 from provision.cluster.swarm.placement import latest_error
 from provision.data.observe import observe
 from provision.data.snapshot import Snapshot

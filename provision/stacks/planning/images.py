@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from provision.agent.docker.registries import full_name, is_id
 from provision.agent.docker.stack_specs import IMAGE_LABEL
 from provision.cluster.images.names import is_version_of, plain_name, version_name
-from provision.cluster.swarm.homes import allowed, candidates
+from provision.cluster.placement.rules import allowed, candidates
 from provision.errors import TaskFailed
 from provision.stacks.planning.plan import Plan
 from provision.stacks.request import Request

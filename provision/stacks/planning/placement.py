@@ -26,8 +26,8 @@ from provision.access.homes import (
     setting,
 )
 from provision.agent.data import STACK_FOLDERS
-from provision.cluster.swarm import pins
-from provision.cluster.swarm.homes import allowed, at_home, candidates
+from provision.cluster.placement import rules
+from provision.cluster.placement.rules import allowed, at_home, candidates
 from provision.errors import UsageError
 from provision.stacks.planning.carry_over import is_carried_over
 from provision.stacks.planning.plan import Plan
@@ -259,8 +259,8 @@ class Placement:
             node: (row.get("Description") or {}).get("Hostname", "")
             for node, row in self._layout.entries
         }
-        spec = {**at_home(spec), "TaskTemplate": pins.unpinned(spec)["TaskTemplate"]}
-        return pins.pinned(spec, {hosts[self.staying[spec["Name"]]]: 1}, set(hosts.values()))
+        spec = {**at_home(spec), "TaskTemplate": rules.unpinned(spec)["TaskTemplate"]}
+        return rules.pinned(spec, {hosts[self.staying[spec["Name"]]]: 1}, set(hosts.values()))
 
     def _home(self, spec: Spec) -> Home | None:
         name, permitted, wanted = spec["Name"], allowed(self._layout, spec), data_of(spec)

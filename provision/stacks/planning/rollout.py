@@ -9,7 +9,7 @@ from provision.access.homes import constraints, replicas
 from provision.agent.docker.registries import registry_of
 from provision.agent.docker.service_state import is_job, needed_retry
 from provision.agent.docker.stack_specs import mode_conflict
-from provision.cluster.swarm.homes import at_home
+from provision.cluster.placement.rules import at_home
 from provision.errors import TaskFailed
 from provision.stacks.planning import objects, volumes, writers
 from provision.stacks.planning.fitting import warn_of_new_addresses

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping
 
 from provision.access import homes
 from provision.agent.survey.stored import may_hold_data
-from provision.cluster.swarm.homes import allowed
+from provision.cluster.placement.rules import allowed
 from provision.errors import UsageError
 from provision.stacks.planning.plan import Plan
 from provision.stacks.planning.volumes import is_anonymous, kept_volumes

@@ -14,8 +14,9 @@ from provision.access.homes import Home, Homes, label
 from provision.agent.data import REMOVED
 from provision.agent.survey.stored import SERVICE_LABEL
 from provision.cluster.data import archives
+from provision.cluster.placement.homes import marked, record
+from provision.cluster.placement.updates import set_labels
 from provision.cluster.survey.changes import Effect
-from provision.cluster.swarm.homes import marked, record, set_labels
 from provision.errors import TaskFailed
 from provision.stacks.mounted_files import SKIPPED
 from provision.stacks.nodes import Nodes

@@ -6,8 +6,8 @@ import pytest
 
 from provision.access.homes import label
 from provision.access.view import ClusterView
-from provision.cluster.swarm import pins, returning
-from provision.cluster.swarm.homes import at_home
+from provision.cluster.placement import pins, returning, rules
+from provision.cluster.placement.rules import at_home
 from provision.data.steps.waiting import wait_until_running
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.task_histories import NODE, nodes_of, recorded
@@ -47,7 +47,7 @@ def operation_on(service, tasks, folder=None):
 def test_a_pin_lasts_while_a_task_is_due(name, was_stopped, stays_pinned, tmp_path, monkeypatch):
     monkeypatch.setattr(pins, "was_stopped", lambda view, task: was_stopped)
     service, tasks = recorded(name)
-    service["Spec"] = pins.pinned(service["Spec"], {"n1": 1}, {"n1", "n2"})
+    service["Spec"] = rules.pinned(service["Spec"], {"n1": 1}, {"n1", "n2"})
     (tmp_path / "pinned").touch()
     operation = operation_on(service, tasks, tmp_path)
     pins.release(operation, 0)

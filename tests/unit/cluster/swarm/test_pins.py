@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from provision.cluster.swarm.data_homes import choose_homes, last_places, warnings
-from provision.cluster.swarm.pins import pinned, unpinned
+from provision.cluster.placement.restored import warnings
+from provision.cluster.placement.rules import choose_homes, last_places, pinned, unpinned
 
 HOSTS = {"a", "b", "c"}
 SPEC = {

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime
-from typing import Any
 
 from provision.access.swarm import members, tasks
 from provision.access.view import Node
 from provision.cluster.operation import SETTLE_TIMEOUT, Operation
+from provision.cluster.placement import pins
+from provision.cluster.placement.rules import choose_homes, last_places
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Service, Survey
-from provision.cluster.swarm import pins
 from provision.errors import MachineError
 from provision.terminal import clean
 from provision.waiting import attempts
@@ -62,35 +62,6 @@ def pin_to_data(operation: Operation, manager: Node, before: Survey, moment: dat
         if found:
             homes[service.name] = {host_names[name]: count for name, count in found.items()}
     pins.pin(operation, manager, homes)
-
-
-def last_places(
-    service_tasks: Sequence[Mapping[str, Any]], names: Mapping[str, str], moment: datetime
-) -> Counter[str]:
-    """Return how many replicas of a service each host had at a moment.
-
-    Parameters:
-        names: the name for each node's ID.
-    """
-    places: dict[int, str] = {}
-    assigned = [task for task in service_tasks if task.get("NodeID") in names]
-    for task in sorted(assigned, key=lambda task: datetime.fromisoformat(task["CreatedAt"])):
-        slot = task.get("Slot", 0)
-        if task["DesiredState"] == "remove":  # The service was scaled down.
-            places.pop(slot, None)
-        elif slot not in places or datetime.fromisoformat(task["CreatedAt"]) <= moment:
-            places[slot] = names[task["NodeID"]]
-    return Counter(places.values())
-
-
-def choose_homes(places: Counter[str], holders: Sequence[str]) -> Counter[str]:
-    """Return the number of tasks to start on each node that has a service's data."""
-    homes = Counter({name: count for name, count in places.items() if name in holders})
-    others = [name for name in holders if name not in homes]
-    # The data may have been copied to other machines, or the machines renamed.
-    if 0 < len(others) <= (places.total() - homes.total() if places else 1):
-        homes.update(others)
-    return homes
 
 
 def warnings(

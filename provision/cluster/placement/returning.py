@@ -23,9 +23,10 @@ from provision.agent.docker.service_state import assess, by_replica
 from provision.agent.engine_api import Engine, segment
 from provision.cluster import journal
 from provision.cluster.operation import Operation
+from provision.cluster.placement import remounts
+from provision.cluster.placement.homes import record
+from provision.cluster.placement.updates import replace_tasks, set_labels
 from provision.cluster.survey.answers import meets
-from provision.cluster.swarm import remounts
-from provision.cluster.swarm.homes import record, replace_tasks, set_labels
 from provision.terminal import clean
 from provision.waiting import attempts
 

@@ -8,9 +8,9 @@ the service records them, so that any later command can remove them.
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Collection, Mapping
+from functools import partial
 from typing import Any
 
 from provision.access.swarm import answering_manager, members, tasks
@@ -20,16 +20,16 @@ from provision.agent.docker.service_state import assess, is_periodic
 from provision.agent.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.operation import Operation
+from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
+from provision.cluster.placement.updates import amend, update
 from provision.terminal import clean
 from provision.waiting import attempts
-
-LABEL = "provision.pinned"
 
 START_TIMEOUT = 120.0
 """Seconds to wait until the tasks of pinned services run."""
 
 _UPDATE_TIMEOUT = 60.0
-"""Seconds to repeat an update. The swarm refuses it if the service has changed in the meantime."""
+"""Seconds to repeat an update. A swarm that has just started may still elect its leader."""
 
 
 def pin(operation: Operation, manager: Node, homes: Mapping[str, Mapping[str, int]]) -> None:
@@ -68,15 +68,16 @@ def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[
         return
     manager = answering_manager(operation.view)
     engine = operation.view.engine(manager, "list the swarm's services")
-    rows = [row for row in engine.get("/services") if LABEL in (row["Spec"].get("Labels") or {})]
+    rows = [row for row in engine.get("/services") if PIN in (row["Spec"].get("Labels") or {})]
     waiting = {row["Spec"]["Name"]: row for row in rows if not only or row["Spec"]["Name"] in only}
+    has_others = len(waiting) < len(rows)
     if waiting:
         operation.progress(clean(f"waiting until these services run: {', '.join(waiting)}"))
     hosts = _hosts(operation, manager)
     for _ in attempts(wait, 1):
         for name, row in list(waiting.items()):
             spec = row["Spec"]
-            homes = Counter(_record(spec)["homes"])
+            homes = Counter(pin_of(spec)["homes"])
             running = _running(operation, manager, row)
             replicas = (spec["Mode"].get("Replicated") or {}).get("Replicas", 0)
             awaited = sum(count for host, count in homes.items() if host in hosts)
@@ -85,10 +86,11 @@ def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[
                 operation.progress(_arrival(name, homes, running))
                 del waiting[name]
         if not waiting:
-            journal.PINS.clear(operation.cluster.store)
+            if not has_others:
+                journal.PINS.clear(operation.cluster.store)
             return
     for name, row in waiting.items():
-        nodes = ", ".join(_record(row["Spec"])["homes"])
+        nodes = ", ".join(pin_of(row["Spec"])["homes"])
         operation.progress(
             clean(
                 f"warning: service {name} does not run yet, and stays pinned to its data on "
@@ -98,50 +100,10 @@ def release(operation: Operation, wait: float = START_TIMEOUT, only: Collection[
         )
 
 
-def pinned(spec: Mapping[str, Any], homes: Mapping[str, int], hosts: set[str]) -> dict[str, Any]:
-    """Return a service's spec that excludes all other hosts."""
-    if LABEL in (spec.get("Labels") or {}):
-        return dict(spec)
-    placement = dict(spec["TaskTemplate"].get("Placement") or {})
-    constraints = placement.get("Constraints") or []
-    exclusions = [f"node.hostname!={host}" for host in sorted(hosts - set(homes)) if host]
-    added = [text for text in exclusions if text not in constraints]
-    record = {"homes": dict(homes), "added": added, "limit": placement.get("MaxReplicas", 0)}
-    placement["Constraints"] = [*constraints, *added]
-    if len(homes) > 1:  # The replica of an absent node must not join another replica's volume.
-        placement["MaxReplicas"] = max(homes.values())
-    labels = {**(spec.get("Labels") or {}), LABEL: json.dumps(record)}
-    return _with(spec, labels, placement)
-
-
-def unpinned(spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a service's spec without the changes of ``pinned``."""
-    if LABEL not in (spec.get("Labels") or {}):
-        return dict(spec)
-    record = _record(spec)
-    placement = dict(spec["TaskTemplate"].get("Placement") or {})
-    constraints = placement.get("Constraints") or []
-    placement["Constraints"] = [text for text in constraints if text not in record["added"]]
-    placement["MaxReplicas"] = record["limit"]
-    labels = {key: text for key, text in spec["Labels"].items() if key != LABEL}
-    return _with(spec, labels, placement)
-
-
-def _with(spec: Mapping[str, Any], labels: object, placement: Mapping[str, Any]) -> dict[str, Any]:
-    settings = {key: value for key, value in placement.items() if value}
-    template = {**spec["TaskTemplate"], "Placement": settings}
-    return {**spec, "Labels": labels, "TaskTemplate": template}
-
-
 def _hosts(operation: Operation, manager: Node) -> set[str]:
     """Return the host names of the nodes that are in the swarm, or will join it."""
     declared = {node.host_name or node.name for node in operation.cluster.declaration.nodes}
     return declared | {entry.host_name for entry in members(operation.view, manager)}
-
-
-def _record(spec: Mapping[str, Any]) -> dict[str, Any]:
-    record: dict[str, Any] = json.loads(spec["Labels"][LABEL])
-    return record
 
 
 def _update(
@@ -151,13 +113,10 @@ def _update(
     engine = operation.view.engine(manager, f"update service {name}")
     for elapsed in attempts(_UPDATE_TIMEOUT):
         try:
-            row = engine.get(f"/services/{segment(name)}")
-            spec = unpinned(row["Spec"]) if homes is None else pinned(row["Spec"], homes, hosts)
-            # The second update keeps `docker service rollback` from pinning the service again.
-            for _ in range(0 if spec == row["Spec"] else 2 if homes is None else 1):
-                version = {"version": row["Version"]["Index"]}
-                engine.post(f"/services/{segment(row['ID'])}/update", spec, version)
-                row = engine.get(f"/services/{segment(name)}")
+            if homes is None:
+                amend(engine, name, unpinned)
+            elif PIN not in (engine.get(f"/services/{segment(name)}")["Spec"].get("Labels") or {}):
+                update(engine, "services", name, partial(pinned, homes=homes, hosts=hosts))
         except NoAnswer:
             if elapsed >= _UPDATE_TIMEOUT:
                 raise

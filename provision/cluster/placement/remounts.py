@@ -15,7 +15,8 @@ from provision.agent.docker.service_state import is_job
 from provision.agent.engine_api import segment
 from provision.cluster.journal import REMOUNT
 from provision.cluster.operation import Operation
-from provision.cluster.swarm.homes import replace_tasks, update
+from provision.cluster.placement.rules import constrained
+from provision.cluster.placement.updates import amend, replace_tasks, update
 from provision.terminal import clean
 
 _RESTART_TIMEOUT = 120
@@ -51,8 +52,7 @@ def resume(operation: Operation, homes: Homes) -> None:
         s: partial(constrained, removed=t) for s, t in journal.get("constraints", {}).items()
     }
     for name in changes.keys() & homes.specs.keys():
-        for _ in range(2):  # The version that a rollback returns to needs it too.
-            update(engine, "services", name, changes[name])
+        amend(engine, name, changes[name])
     containers = journal.get("containers", {})
     tasks = engine.get("/tasks", {"filters": {"desired-state": ["running"]}}) if containers else ()
     staying = {(task["Status"].get("ContainerStatus") or {}).get("ContainerID") for task in tasks}
@@ -72,16 +72,6 @@ def resume(operation: Operation, homes: Homes) -> None:
             except NoAnswer as error:
                 operation.progress(clean(f"warning: {error}; it may still see the previous files"))
     REMOUNT.clear(operation.cluster.store)
-
-
-def constrained(
-    spec: dict[str, Any], added: Sequence[str] = (), removed: Sequence[str] = ()
-) -> dict[str, Any]:
-    """Return a service's Spec with more or fewer constraints."""
-    texts = [text for text in dict.fromkeys([*constraints(spec), *added]) if text not in removed]
-    task = spec["TaskTemplate"]
-    placement = {**(task.get("Placement") or {}), "Constraints": texts}
-    return {**spec, "TaskTemplate": {**task, "Placement": placement}}
 
 
 def _scaled(spec: dict[str, Any], old: int, new: int) -> dict[str, Any]:

@@ -1,0 +1,55 @@
+"""Change the services and nodes of a swarm."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from provision.access.homes import (
+    Spec,
+)
+from provision.access.view import NoAnswer
+from provision.agent.engine_api import Engine, segment
+from provision.agent.task import ModuleFailed
+from provision.waiting import attempts
+
+_UPDATE_TIMEOUT = 30.0
+
+
+def update(engine: Engine, kind: str, name: str, change: Callable[[dict[str, Any]], Spec]) -> None:
+    """Change the Spec of one of the swarm's objects, even if the swarm changes it meanwhile."""
+    for elapsed in attempts(_UPDATE_TIMEOUT):
+        row = engine.get(f"/{kind}/{segment(name)}")
+        try:
+            version = {"version": row["Version"]["Index"]}
+            engine.post(f"/{kind}/{segment(row['ID'])}/update", dict(change(row["Spec"])), version)
+            return
+        except (NoAnswer, ModuleFailed) as error:
+            if "out of sequence" not in str(error) or elapsed >= _UPDATE_TIMEOUT:
+                raise
+
+
+def amend(engine: Engine, service: str, change: Callable[[dict[str, Any]], Spec]) -> None:
+    """Change a service, and also the version to which `docker service rollback` returns."""
+    for _ in range(2):
+        update(engine, "services", service, change)
+
+
+def replace_tasks(engine: Engine, service: str) -> None:
+    """Do what `docker service update --force` does."""
+
+    def forced(spec: dict[str, Any]) -> dict[str, Any]:
+        spec["TaskTemplate"]["ForceUpdate"] = spec["TaskTemplate"].get("ForceUpdate", 0) + 1
+        return spec
+
+    update(engine, "services", service, forced)
+
+
+def set_labels(engine: Engine, identity: str, labels: Mapping[str, str | None]) -> None:
+    """Set labels of a node. None removes one."""
+
+    def change(spec: dict[str, Any]) -> Spec:
+        merged = {**(spec.get("Labels") or {}), **labels}
+        return {**spec, "Labels": {key: text for key, text in merged.items() if text is not None}}
+
+    update(engine, "nodes", identity, change)
