@@ -76,8 +76,7 @@ def execute(
                     approval.require(step, step.effects)
         for execution in executions:
             for step in execution.steps:
-                if step.effects and step is not execution.steps[0] and execution.needs_lock:
-                    execution.lock()  # It expires while this machine sleeps.
+                execution.regain_lock(step)
                 result = approval.run(step)
     return result
 
@@ -139,6 +138,7 @@ class Execution:
         self._progress, self._notes = progress, set[tuple[str, str]]()
         self._is_planning, self._is_owner, self._observed_at = False, False, 0.0
         self._lock: Lock | None = None
+        self._had_quorum = False
 
     @cached_property
     def sessions(self) -> SessionPool:
@@ -243,9 +243,16 @@ class Execution:
             self._lock = self._lock or self._open_lock()
             seconds = time.monotonic() - self._observed_at
             self._lock.acquire()
+            self._had_quorum = True
             return self._lock.has_missed_changes(seconds)
         except (NoAnswer, ProvisionError):  # There is no quorum, so nobody deploys.
             return False
+
+    def regain_lock(self, step: Step) -> None:
+        """Lock again before an effect, because this machine may have slept or met an election."""
+        is_due = self.needs_lock and step.effects and step is not self.steps[0]
+        if is_due and (self._had_quorum or not step.repairs):
+            self.lock()
 
     def _open_lock(self) -> Lock:
         # Agents of its own renew the lock while a step keeps the command's agents busy.

@@ -31,6 +31,7 @@ from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.gate import caller
 from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
+from provision.threads import ThreadPool
 from provision.waiting import attempts
 
 RENEWAL, EXPIRY = 3.0, 30.0
@@ -202,11 +203,18 @@ class Managers:
         self._nodes = [node for node in self._nodes if node.name in names]
 
     def __call__(self, step: str, *arguments: Any) -> Any:
+        def ask(node: Node) -> Any:
+            return self._view.call(node, run, step, [*arguments], action="lock the cluster")
+
+        last = self._nodes[-1:]
         failure: Exception = ProvisionError("no manager runs")
         for node in self._nodes:
+            pool = ThreadPool(1)
+            answer = pool.submit(ask, node)
+            pool.shutdown(wait=False)
             try:
-                return self._view.call(node, run, step, [*arguments], action="lock the cluster")
-            except NoAnswer as error:
+                return answer.result(None if node in last else EXPIRY / 2)
+            except (NoAnswer, TimeoutError) as error:  # A machine without power closes no session.
                 failure = error
                 self._nodes = sorted(self._nodes, key=node.__eq__)
         raise failure
