@@ -30,6 +30,7 @@ from provision.cluster.operation import ConsulOperation, SwarmOperation
 from provision.cluster.planning.plan import Proposal, propose
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
+from provision.cluster.survey.interruption import of_engine
 from provision.cluster.survey.look import surviving_disks
 from provision.cluster.swarm import backup as swarm_backup
 from provision.cluster.up import up
@@ -272,6 +273,9 @@ class Rebuilding:
             yield Effect("replace", "cluster", self._store.name, details="by the one in the backup")
         if "data" not in self._completed:
             yield from self.workloads.effects(proposal.survey.nodes)
+        if not (self.obstacle or "swarm" in self._completed):
+            for manager in proposal.cluster.declaration.managers:
+                yield from of_engine(proposal.survey, manager.name, "if it gets the swarm's state")
         if any(node.owner.get("consul") for node in proposal.survey.nodes.values()):
             yield Effect(
                 "keep",
