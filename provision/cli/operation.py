@@ -94,13 +94,6 @@ def change_cluster(
         )
 
 
-def single_step(
-    description: str, run: Callable[..., Any], *arguments: Any, **options: Any
-) -> Callable[[Any], list[Step]]:
-    """Return the plan that calls one function, with the operation or cluster and more arguments."""
-    return lambda first: [Step(description, partial(run, first, *arguments, **options))]
-
-
 def change_services(
     ctx: click.Context,
     plan: Callable[[Cluster], Sequence[Step]],
