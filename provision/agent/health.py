@@ -10,7 +10,7 @@ import re
 import subprocess
 import time
 from contextlib import suppress
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from provision.agent import start_files
 
@@ -196,15 +196,3 @@ def was_stopped(root: str, container: str, reported: float) -> Optional[bool]:
         is_late = calendar.timegm(ended) < engine_start() <= reported
         return bool(is_late or config.get("HasBeenManuallyStopped"))
     return None  # The container is gone.
-
-
-STEPS: Dict[str, Callable[..., Any]] = {
-    "examine": examine,
-    "has_fatal_update": has_fatal_update,
-    "restart": restart,
-    "full_disks": full_disks,
-    "stale_interfaces": stale_interfaces,
-    "network_agent_error": network_agent_error,
-    "engine_start": engine_start,
-    "was_stopped": was_stopped,
-}

@@ -166,21 +166,12 @@ def data(step: str, arguments: List[Any]) -> Any:
     return STEPS[step](*arguments)
 
 
-def health(step: str, arguments: List[Any]) -> Any:
-    """Examine or start Docker and Consul. See ``provision.agent.health``."""
-    from provision.agent.health import STEPS
-
-    return STEPS[step](*arguments)
-
-
 def call(module: str, function: str, arguments: List[Any]) -> Any:
     """Call a function of the agent for ``ClusterView.call``."""
     return getattr(importlib.import_module("provision.agent." + module), function)(*arguments)
 
 
-PROBES: Dict[str, Callable[..., Any]] = {
-    function.__name__: function for function in (data, health, call)
-}
+PROBES: Dict[str, Callable[..., Any]] = {function.__name__: function for function in (data, call)}
 
 SPEC = Spec(
     name="probe",

@@ -13,7 +13,7 @@ import pytest
 from provision.access.agent_nodes import UnreachableNodes
 from provision.api import Cluster, open_cluster, throwaway_cluster
 from provision.cluster.cluster import Cluster as StoredCluster
-from provision.cluster.survey.variables import declared_variables
+from provision.cluster.node_variables import declared_variables
 from provision.errors import ProvisionError
 from provision.transport.pool import SessionPool
 from provision.verify import plugin as fixtures

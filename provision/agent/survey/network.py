@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, Dict, Iterable, List, Mapping, Set
 
 from provision.agent.facts import network, sources
+from provision.agent.probe import lacks_rules
 from provision.agent.start_files import CONSUL_CONFIG, docker_root
 
 RULES = "/etc/provision/ports.nft"
@@ -55,16 +56,8 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         "docker_version": info.get("ServerVersion", ""),
         "docker_package": _package_version() if has_ipv6 and not shutil.which("dockerd") else "",
         "restriction": _search(r"\A# (.*)", RULES) if os.path.exists(RULES) else None,
-        "is_restricted": os.path.exists(RULES) and _has_table(),
+        "is_restricted": os.path.exists(RULES) and not lacks_rules(RULES, TABLE),
     }
-
-
-def _has_table() -> bool:
-    command = ["/usr/sbin/nft", "list", "chain", *TABLE.split(), "input"]
-    try:
-        return subprocess.call(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) == 0
-    except OSError:
-        return False
 
 
 def _addresses() -> List[Dict[str, Any]]:

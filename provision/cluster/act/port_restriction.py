@@ -20,12 +20,12 @@ from provision.agent import port_rules
 from provision.agent.port_rules import SERVICE
 from provision.agent.survey.network import TABLE
 from provision.cluster.cluster import Cluster, call_module
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import addresses_of, parse_ip
 from provision.cluster.survey.look import look, look_at_machines
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.network import data_path_port
-from provision.cluster.survey.variables import declared_variables
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.machines.driver import Progress
 from provision.transport.session import Sessions

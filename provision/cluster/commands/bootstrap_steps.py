@@ -17,7 +17,7 @@ from provision.cluster.act import port_restriction
 from provision.cluster.act.playbooks import PlaybookFailed, run_playbooks
 from provision.cluster.act.steps import Action, Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands import first_aid
+from provision.cluster.commands.repair import refuse, start_failed
 from provision.cluster.consul import newcomers
 from provision.cluster.consul.reconcile import reconcile, summary
 from provision.cluster.credentials import consul_tls
@@ -145,12 +145,12 @@ class RepairPrograms(BootstrapStep):
         return "start the programs that have failed"
 
     def run(self, context: BootstrapContext, /) -> None:
-        troubles = first_aid.give(context.operation, "docker") if "swarm" in self.parts else []
+        troubles = start_failed(context.operation, "docker") if "swarm" in self.parts else []
         troubles = [t for t in troubles if t.has_lost_state or not t.answers]
-        others = first_aid.give(context.operation, "consul") if "consul" in self.parts else []
+        others = start_failed(context.operation, "consul") if "consul" in self.parts else []
         # The playbook starts stopped servers, whose quorum then lets the next run repair this one.
         troubles += others if all(trouble.has_lost_state for trouble in others) else []
-        first_aid.refuse(context.operation, troubles)
+        refuse(context.operation, troubles)
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from provision.access.view import Finding
 from provision.cluster import ownership, servers
 from provision.cluster.act.steps import Action, Reach, Step
 from provision.cluster.cluster import Cluster
-from provision.cluster.commands import first_aid, status
+from provision.cluster.commands import repair, status
 from provision.cluster.credentials import consul_tls
 from provision.cluster.gate.executor import Execution, execute
 from provision.cluster.nodes.machine_steps import Start
@@ -189,8 +189,8 @@ def _wait_until_healthy(
 ) -> tuple[str, str] | None:
     """Wait for everything that is formed, and return the step that forms the rest."""
     cluster = operation.cluster
-    failed = [trouble for trouble in first_aid.give(operation, "docker") if trouble.reason]
-    first_aid.refuse(operation, failed, _BOOTSTRAP_HINT)
+    failed = [trouble for trouble in repair.start_failed(operation, "docker") if trouble.reason]
+    repair.refuse(operation, failed, _BOOTSTRAP_HINT)
     rows = _wait_for_engines(operation, timeout)
     unformed = rows[0].unformed
     members = {
@@ -236,8 +236,8 @@ def _wait_until_healthy(
 
 def _start_consul(operation: Operation, members: Collection[str]) -> None:
     """Mend Consul's files, and renew certificates that have run out while the cluster was off."""
-    troubles = first_aid.give(operation, "consul", members)
-    first_aid.refuse(operation, [t for t in troubles if t.node.name in members], _BOOTSTRAP_HINT)
+    troubles = repair.start_failed(operation, "consul", members)
+    repair.refuse(operation, [t for t in troubles if t.node.name in members], _BOOTSTRAP_HINT)
     view = operation.view
     checks = (consul_security.https, consul_security.authority) if view.consul else ()
     if any(finding.is_final for check in checks for finding in check.findings(view)):

@@ -25,7 +25,7 @@ from provision.cluster.commands.status import (
     note_stopped,
 )
 from provision.cluster.images.probe import build_probe_image
-from provision.cluster.survey.variables import declared_variables
+from provision.cluster.node_variables import declared_variables
 from provision.errors import ProvisionError, UsageError
 from provision.transport.pool import SessionPool
 

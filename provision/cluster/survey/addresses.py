@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.declaration import DeclaredNode
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.interfaces import (
     Address,
@@ -22,7 +23,6 @@ from provision.cluster.survey.interfaces import (
     private_range,
 )
 from provision.cluster.survey.model import NodeSurvey, Survey
-from provision.cluster.survey.variables import declared_variables
 from provision.errors import UsageError
 from provision.machines.driver import Endpoint
 from provision.terminal import clean

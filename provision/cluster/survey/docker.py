@@ -10,12 +10,11 @@ from collections.abc import Iterator
 from typing import Any
 
 from provision.cluster.cluster import Cluster
-from provision.cluster.node_variables import HIDDEN, hide, vault_texts
+from provision.cluster.node_variables import HIDDEN, declared_variables, hide, vault_texts
 from provision.cluster.project.project_roles import copies_for
 from provision.cluster.survey import swarm
 from provision.cluster.survey.changes import Change
 from provision.cluster.survey.model import NodeSurvey, Survey
-from provision.cluster.survey.variables import declared_variables
 from provision.errors import ProvisionError, UsageError
 from provision.located import load_yaml
 from provision.resources import resource

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
 
 from provision.access import repairs, snapshot
 from provision.access.repairs import Repair
@@ -29,11 +28,6 @@ FATAL_UPDATE = "a stored update of a service has no placement, which crashes the
 CORRECT_UPDATE = repairs.provision(
     "bootstrap", to="correct that update, and keep all services, secrets and volumes"
 )
-
-
-def ask(view: ClusterView, node: Node, step: str, *arguments: Any) -> Any:
-    """Call a function of ``provision.agent.health`` on a node. Raises NoAnswer."""
-    return view.probe(node, "health", step, arguments, action="examine itself")
 
 
 @dataclass(frozen=True, slots=True)

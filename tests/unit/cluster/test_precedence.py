@@ -14,8 +14,8 @@ from provision.cli.up import command as up
 from provision.cluster.act import playbooks
 from provision.cluster.cluster import Cluster, requested_declaration
 from provision.cluster.model.shape import Shape
+from provision.cluster.node_variables import declared_variables
 from provision.cluster.project.project_file import FILE, ProjectFile, read_project_file
-from provision.cluster.survey.variables import declared_variables
 from provision.machines.driver import Endpoint
 from provision.machines.store import ClusterStore
 from provision.runner.events import Event, HostFinished

@@ -4,11 +4,19 @@ import json
 
 from provision.agent import reboots
 from provision.agent.engine_api import EngineError
+from provision.agent.survey import engine
+from provision.agent.survey.owner import MARK
 from provision.errors import MachineError
 
 
 def survey(lab, machine, parts):
-    answer = lab._module(machine, "probe", {"function": "survey", "arguments": [parts]})["answer"]
+    owner = {"mark": machine.read(MARK[1:]), "swarm": bool(machine.swarm)}
+    answer = {
+        "host_name": machine.name,
+        "owner": owner if "owner" in parts else {},
+        "folders": list(filter(machine.rows, parts.get("folders", {}).get("paths", ()))),
+        "engine": engine.read()[0] if "engine" in parts else {},
+    }
     if "dockerd" in parts:
         answer["dockerd"] = _get(lab, machine, "http://localhost/info", "/var/run/docker.sock")
     if "consul_agent" in parts:

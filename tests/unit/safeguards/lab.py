@@ -33,7 +33,6 @@ from provision.access.view import Finding
 from provision.agent import data, data_packing, data_staging, probe, restart
 from provision.agent.engine_api import Engine, EngineError, query_string
 from provision.agent.modules import docker_node
-from provision.agent.survey import engine as engine_survey
 from provision.agent.survey.owner import MARK
 from provision.cli.app import run
 from provision.cluster import ownership
@@ -313,7 +312,6 @@ class Lab:
             "verify.checks.base.Check.findings": lambda check, view: (
                 [Finding(check.name, "fails", is_final=True)] * (check.name in self.failing_checks)
             ),
-            "cluster.commands.first_aid.give": lambda *_: [],
             "stacks.observe.overlay_mtu": lambda *_: None,
             "stacks.observe.lacking_features": lambda *_: {},
             "agent.engine_api.Engine.fetch": fetch,
@@ -444,22 +442,11 @@ class Lab:
     def _probe(self, machine, name, arguments):
         """Run a call of the agent. ``agent_MODULE.py`` beside this file simulates a module."""
         match name, arguments:
-            case "survey", [parts]:
-                owner = {"mark": machine.read(MARK[1:]), "swarm": bool(machine.swarm)}
-                paths = parts.get("folders", {}).get("paths", ())
-                return {
-                    "host_name": machine.name,
-                    "owner": owner if "owner" in parts else {},
-                    "folders": list(filter(machine.rows, paths)),
-                    "engine": engine_survey.read()[0] if "engine" in parts else {},
-                }
             case "data", ["existing", [paths]]:
                 return [path for path in paths if machine.path(path).exists()]
             case "data", ["rename_volume", [old, new, labels]]:
                 with machine.following(old, new):
                     return data.rename_volume(old, new, labels)
-            case "health", ["has_fatal_update", _]:
-                return False
         module, function, values = arguments if name == "call" else (name, None, None)
         with suppress(ModuleNotFoundError):
             stand_ins = import_module(f"tests.unit.safeguards.agent_{module.replace('.', '_')}")

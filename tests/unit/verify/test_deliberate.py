@@ -6,7 +6,7 @@ import pytest
 
 from provision.access.view import ClusterView
 from provision.agent import deliberate as agent
-from provision.cluster.commands import first_aid
+from provision.cluster.commands import repair
 from provision.errors import UsageError
 from provision.verify import remedies
 from provision.verify.checks import consul, consul_catalog, deliberate, overlay, programs, swarm
@@ -97,7 +97,7 @@ def test_no_command_is_advised_or_run_against_a_mask():
     causes = findings_of(programs.started, api)
     assert remedies.first([*findings_of(swarm.nodes, api), *causes]) is None
     with pytest.raises(UsageError, match="n4 has masked docker") as error:
-        first_aid.give(SimpleNamespace(view=ClusterView(NODES, api)), "docker")
+        repair.start_failed(SimpleNamespace(view=ClusterView(NODES, api)), "docker")
     assert "systemctl unmask docker.service" in error.value.hint
 
 

@@ -28,8 +28,8 @@ from provision.waiting import attempts
 _ELECTION_TIMEOUT = 30.0
 
 
-def give(operation: Operation, program: str, start: Collection[str] = ()) -> list[Trouble]:
-    """Mend and start ``docker`` or ``consul`` on the nodes that answer. Return what still fails.
+def start_failed(operation: Operation, program: str, start: Collection[str] = ()) -> list[Trouble]:
+    """Repair and start ``docker`` or ``consul`` on the nodes that answer. Return what still fails.
 
     Each cure is tried once per node. One may uncover the next fault.
 
