@@ -24,7 +24,12 @@ from provision.access.view import (
 from provision.agent.survey import survey
 
 Result = TypeVar("Result")
-Part = Literal["dockerd", "consul_agent", "disks", "interfaces", "reboot"]
+Part = Literal["dockerd", "consul_agent", "disks", "interfaces", "reboot", "units", "holds"]
+
+UNITS = {
+    "docker": ["docker.service", "docker.socket", "containerd.service"],
+    "consul": ["consul.service"],
+}
 
 MIN_FREE_MIB = 256
 """Minimum free disk space in MiB for images, logs and Raft."""
@@ -72,6 +77,8 @@ class NodeState:
     full_disks: Sequence[Mapping[str, Any]]
     stale_interfaces: Sequence[str]
     reboot_reason: str
+    units: Mapping[str, Mapping[str, str]]
+    held_packages: Sequence[str]
 
     @classmethod
     def parse(cls, answer: Mapping[str, Any]) -> NodeState:
@@ -81,6 +88,8 @@ class NodeState:
             list(answer.get("disks", ())),
             list(answer.get("interfaces", ())),
             str(answer.get("reboot", "")),
+            dict(answer.get("units", {})),
+            list(answer.get("holds", ())),
         )
 
 
@@ -121,6 +130,7 @@ def of(view: ClusterView, node: Node, *parts: Part) -> NodeState:
         "dockerd": {"is_manager": node.swarm == "manager"},
         "consul_agent": {"headers": headers},
         "disks": {"least_mib": MIN_FREE_MIB},
+        "units": {"names": UNITS["docker"] + (UNITS["consul"] if node.consul else [])},
     }
     wanted = [part for part in parts if node.consul or part != "consul_agent"]
     return read(view, node, {part: settings.get(part, {}) for part in wanted}, NodeState.parse)

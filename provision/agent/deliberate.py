@@ -29,6 +29,8 @@ def units(names: List[str]) -> Dict[str, Dict[str, str]]:
 
 def held_packages(database: str = "/var/lib/dpkg/status") -> List[str]:
     """Return the installed packages that are on hold. `apt-mark` would first read all lists."""
+    if not os.path.exists(database):
+        return []
     with open(database, encoding="utf-8", errors="replace") as file:
         entries = file.read().split("\n\n")
     held = (entry for entry in entries if "\nStatus: hold ok installed" in entry)

@@ -11,7 +11,6 @@ import os
 import socket
 import ssl
 import struct
-import subprocess
 import tempfile
 import time
 from typing import Any, Callable, Dict, List
@@ -146,17 +145,6 @@ def accepting_ports(address: str, ports: List[int]) -> List[int]:
 
     with ThreadPoolExecutor(200) as pool:
         return [port for port, is_open in zip(ports, pool.map(accepts, ports)) if is_open]
-
-
-def lacks_rules(file: str, table: str) -> bool:
-    """Return whether a file of nftables exists, but its table is not loaded."""
-    if not os.path.exists(file):
-        return False
-    command = ["/usr/sbin/nft", "list", "chain", *table.split(), "input"]
-    try:
-        return subprocess.run(command, capture_output=True, check=False).returncode != 0
-    except FileNotFoundError:
-        return True
 
 
 def data(step: str, arguments: List[Any]) -> Any:

@@ -15,7 +15,7 @@ _SECTIONS = ("owner", "system", "network", "docker", "consul")
 
 def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
     """Return the requested parts by name. ``requests`` has the settings of each."""
-    from provision.agent import health, reboots
+    from provision.agent import deliberate, health, reboots
     from provision.agent.survey import engine, programs, stored
 
     answer: Dict[str, Any] = {"host_name": socket.gethostname()}
@@ -30,6 +30,8 @@ def survey(requests: Mapping[str, Mapping[str, Any]]) -> Dict[str, Any]:
         "disks": lambda request: health.full_disks(request["least_mib"]),
         "interfaces": lambda request: health.stale_interfaces(),
         "reboot": lambda request: reboots.reason(),
+        "units": lambda request: deliberate.units(request["names"]),
+        "holds": lambda request: deliberate.held_packages(),
     }
     for name, request in requests.items():
         if name in _SECTIONS:

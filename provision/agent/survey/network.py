@@ -12,7 +12,6 @@ from contextlib import suppress
 from typing import Any, Dict, Iterable, List, Mapping, Set
 
 from provision.agent.facts import network, sources
-from provision.agent.probe import lacks_rules
 from provision.agent.start_files import CONSUL_CONFIG, docker_root
 
 RULES = "/etc/provision/ports.nft"
@@ -58,6 +57,17 @@ def read(request: Mapping[str, Any], info: Mapping[str, Any]) -> Dict[str, Any]:
         "restriction": _search(r"\A# (.*)", RULES) if os.path.exists(RULES) else None,
         "is_restricted": os.path.exists(RULES) and not lacks_rules(RULES, TABLE),
     }
+
+
+def lacks_rules(file: str, table: str) -> bool:
+    """Return whether a file of nftables exists, but its table is not loaded."""
+    if not os.path.exists(file):
+        return False
+    command = ["/usr/sbin/nft", "list", "chain", *table.split(), "input"]
+    try:
+        return subprocess.run(command, capture_output=True, check=False).returncode != 0
+    except FileNotFoundError:
+        return True
 
 
 def _addresses() -> List[Dict[str, Any]]:

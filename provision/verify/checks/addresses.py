@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from provision.access import repairs
 from provision.access.swarm import swarm_of
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent import probe
-from provision.agent.survey.network import RULES, TABLE
+from provision.agent.survey.network import RULES, TABLE, lacks_rules
 from provision.agent.survey.owner import MARK
 from provision.verify.checks.base import Check, check
 
@@ -51,7 +50,7 @@ def _is_own_swarm(view: ClusterView, node: Node) -> bool:
 )
 def restriction(view: ClusterView) -> Iterator[Finding]:
     def check_node(node: Node) -> Iterator[Finding]:
-        if view.call(node, probe.lacks_rules, RULES, TABLE, action="run nft"):
+        if view.call(node, lacks_rules, RULES, TABLE, action="run nft"):
             yield Finding(
                 node.name,
                 "does not restrict the cluster's ports",

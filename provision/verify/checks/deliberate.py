@@ -10,17 +10,11 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from provision.access import repairs
+from provision.access import repairs, snapshot
 from provision.access.repairs import Repair
 from provision.access.view import ClusterView, Finding, NoAnswer, Node
-from provision.agent import deliberate as agent
 from provision.errors import UsageError
 from provision.verify.checks import consul_api
-
-_UNITS = {
-    "docker": ["docker.service", "docker.socket", "containerd.service"],
-    "consul": ["consul.service"],
-}
 
 
 def notices(view: ClusterView) -> list[Finding]:
@@ -28,8 +22,7 @@ def notices(view: ClusterView) -> list[Finding]:
 
     def of_node(node: Node) -> Iterator[Finding]:
         with suppress(NoAnswer):
-            names = _UNITS["docker"] + (_UNITS["consul"] if node.consul else [])
-            for name, unit in view.call(node, agent.units, names, action="ask systemd").items():
+            for name, unit in snapshot.of(view, node, "units").units.items():
                 yield from _unit_states(node, name, unit)
             yield from held_packages(view, node)
         yield from _paused_containers(view, node)
@@ -100,10 +93,10 @@ def _unit_states(node: Node, name: str, unit: Mapping[str, str]) -> Iterator[Fin
 def obstacles(view: ClusterView, node: Node, program: str) -> list[Finding]:
     """Return the masked and frozen units that keep ``docker`` or ``consul`` from starting."""
     try:
-        units = view.call(node, agent.units, _UNITS[program], action="ask systemd")
+        units = snapshot.of(view, node, "units").units
     except NoAnswer:
         return []
-    findings = (finding for name, unit in units.items() for finding in _blocks(node, name, unit))
+    findings = (f for n in snapshot.UNITS[program] for f in _blocks(node, n, units.get(n, {})))
     return [replace(finding, is_cause=True, is_deliberate=False) for finding in findings]
 
 
@@ -111,7 +104,7 @@ def held_packages(
     view: ClusterView, node: Node, among: Collection[str] | None = None
 ) -> Iterator[Finding]:
     """Yield a finding if packages are on hold. Raises NoAnswer."""
-    names = view.call(node, agent.held_packages, action="list its held packages")
+    names = snapshot.of(view, node, "holds").held_packages
     if names := [name for name in names if among is None or name in among]:
         end = repairs.on_node(node.name, "apt-mark", "unhold", "--", *names, to="allow upgrades")
         yield _state(node.name, f"holds the version of {', '.join(names)}", end)

@@ -14,6 +14,7 @@ def survey(lab, machine, parts):
     answer = {
         "host_name": machine.name,
         "owner": owner if "owner" in parts else {},
+        "holds": (machine.read("held") or "").split(),
         "folders": list(filter(machine.rows, parts.get("folders", {}).get("paths", ()))),
         "engine": engine.read()[0] if "engine" in parts else {},
     }

@@ -6,8 +6,7 @@ from pathlib import Path
 from provision.cluster.commands.status import status
 
 
-def test_a_node_that_needs_a_reboot_is_named_and_healthy(lab, monkeypatch):
-    monkeypatch.setattr("provision.verify.checks.deliberate.notices", lambda view: [])
+def test_a_node_that_needs_a_reboot_is_named_and_healthy(lab):
     Path(lab[2].root, "run").mkdir(exist_ok=True)
     Path(lab[2].root, "run/reboot-required").touch()
     result = status(Path(os.environ["PROVISION_DIR"]), "lab")

@@ -28,13 +28,14 @@ STOPPED = {"ActiveState": "inactive", "InactiveEnterTimestampMonotonic": "7"}
         ("units", {"docker.service": {"UnitFileState": "disabled"}}, "disabled", "enable docker"),
         ("units", {"consul.service": {"FreezerState": "frozen"}}, "frozen", "thaw consul"),
         ("units", {"consul.service": STOPPED}, "consul leave", "provision bootstrap"),
-        ("held_packages", ["runc"], "version of runc", "apt-mark unhold -- runc"),
+        ("holds", ["runc"], "version of runc", "apt-mark unhold -- runc"),
         (PAUSED, [{"Names": ["/db"]}], "paused", "docker unpause -- db"),
     ],
 )
 def test_a_state_is_named_with_the_command_that_ends_it(source, answer, words, command):
     api = healthy()
     api.overrides["n2", source] = answer
+    api.overrides["n2", "survey"] = {source: answer}
     api.unreachable = {"n4"}
     (finding,) = deliberate.notices(ClusterView(NODES, api))
     assert finding.node == "n2" and words in str(finding)
@@ -43,10 +44,11 @@ def test_a_state_is_named_with_the_command_that_ends_it(source, answer, words, c
 
 def test_a_crashed_or_never_started_program_was_not_stopped_on_purpose():
     api = healthy()
-    api.bodies["units"] = {
+    units = {
         "docker.service": STOPPED | {"ActiveState": "failed"},
         "consul.service": STOPPED | {"InactiveEnterTimestampMonotonic": "0"},
     }
+    api.bodies["survey"] = {"units": units}
     assert deliberate.notices(ClusterView(NODES, api)) == []
 
 
@@ -91,9 +93,12 @@ def test_the_drain_of_an_interrupted_command_is_not_deliberate(label):
 
 def test_no_command_is_advised_or_run_against_a_mask():
     api = healthy()
-    api.bodies["units"] = {"docker.service": {"UnitFileState": "masked"}}
+    units = {"docker.service": {"UnitFileState": "masked"}}
     api.bodies["/nodes"][3]["Status"]["State"] = "down"
-    api.overrides["n4", "survey"] = {"dockerd": {"folder": "/swarm", "is_off": True}}
+    api.overrides["n4", "survey"] = {
+        "dockerd": {"folder": "/swarm", "is_off": True},
+        "units": units,
+    }
     causes = findings_of(programs.started, api)
     assert remedies.first([*findings_of(swarm.nodes, api), *causes]) is None
     with pytest.raises(UsageError, match="n4 has masked docker") as error:

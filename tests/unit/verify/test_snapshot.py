@@ -10,7 +10,7 @@ import pytest
 from provision.access import snapshot
 from provision.access.consul_tokens import ConsulTokens
 from provision.access.view import CONNECTION_REFUSED, TIMED_OUT, Answer, ClusterView, Node
-from provision.agent import health, probe, reboots, start_files
+from provision.agent import deliberate, health, probe, reboots, start_files
 from provision.agent.survey import programs as agent
 from provision.cluster.commands.status import NodeStatus, ask_nodes
 from provision.verify.checks import formation, programs, swarm, versions
@@ -28,8 +28,6 @@ class Machine(FakeNodes):
         self.view = ClusterView([NODE], self, TOKENS)
 
     def probe(self, node, function, arguments):
-        if arguments[0] != "survey":
-            return Answer(1, "", "not simulated")
         self.snapshots.append(json.dumps(probe.call(*arguments)))
         return Answer(0, self.snapshots[-1], "")
 
@@ -63,6 +61,8 @@ def machine(tmp_path, monkeypatch):
     monkeypatch.setattr(health, "full_disks", lambda least: [])
     monkeypatch.setattr(health, "stale_interfaces", list)
     monkeypatch.setattr(reboots, "reason", str)
+    monkeypatch.setattr(deliberate, "units", lambda names: {})
+    monkeypatch.setattr(deliberate, "held_packages", list)
     with docker, consul:
         for server in (docker, consul):
             threading.Thread(target=server.serve_forever, args=[0.01]).start()
