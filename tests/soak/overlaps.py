@@ -93,7 +93,8 @@ class _Overlap:
 
     def outlive_holder(self, *, is_killed: bool) -> None:
         """Let the holder die. A frozen one looks like that of a lost machine: its lock expires."""
-        holder, _ = self.start_holder("bootstrap")
+        arguments = ("machine", "provision", self.soak.machine(2))
+        holder, _ = self.start_holder(*arguments)
         holder.process.send_signal(signal.SIGSTOP)
         deployment = self.deploy()
         wait_until(
@@ -104,7 +105,7 @@ class _Overlap:
         holder.process.kill()
         self.soak.finish(holder, "SIGKILL")
         self.soak.succeed(deployment)
-        self.soak.run("bootstrap")
+        self.soak.run(*arguments)
 
     def race(self, removal: Sequence[str]) -> None:
         """Deploy while a removal plans. It has to refuse if its node gets the volume."""
