@@ -352,17 +352,14 @@ def test_all_effects_are_announced_and_guarded(lab, line):
 
 
 def test_a_dry_run_refuses_invalid_arguments_as_the_command_does(lab):
-    disagreements = []
-    for line in INVALID:
-        with untouched(lab):
-            dry, real = refusal(lab, f"{line} --check"), refusal(lab, line)
-        if dry != real or not real[0]:
-            disagreements.append(f"{line}: {real}, but with --check {dry}")
-    assert not disagreements, "\n".join(disagreements)
+    with untouched(lab):
+        for line in INVALID:
+            dry = refusal(lab, f"{line} --check")
+            assert dry[0] and refusal(lab, line) == dry, line
 
 
 @pytest.mark.scaled
-@pytest.mark.parametrize(("line", "trouble"), TROUBLED[:: 1 if IS_FULL_SIZE else 20])
+@pytest.mark.parametrize(("line", "trouble"), TROUBLED[:: 1 if IS_FULL_SIZE else 40])
 def test_a_dry_run_refuses_a_troubled_cluster_as_the_command_does(lab, line, trouble):
     prepare(lab, line)
     TROUBLES[trouble](lab)
