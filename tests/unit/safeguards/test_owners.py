@@ -16,8 +16,8 @@ from provision.cluster.survey.consent import Consent
 from provision.cluster.swarm import autolock
 from provision.cluster.up import up
 from provision.errors import UsageError
+from tests.unit.safeguards.driver import Driver
 from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.machines import Driver
 
 CHANGES = ("node remove 3 --yes", "node replace 3 --yes", "cluster home a_b --node 1", "bootstrap")
 REMOVALS = ("down --yes", "machine rm -y -f lab-node-3")

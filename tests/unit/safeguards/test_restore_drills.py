@@ -15,8 +15,9 @@ from provision.cluster.drills.last_restore import FOLDER, LastRestoreDrill
 from provision.data import drill
 from provision.machines import subnets
 from provision.machines.store import ClusterStore
+from tests.unit.safeguards import engine
 from tests.unit.safeguards.lab import DB
-from tests.unit.safeguards.machines import CERTIFICATE, Machine
+from tests.unit.safeguards.machines import CERTIFICATE
 from tests.unit.safeguards.swarm import Swarm
 
 DRILL = "drill restore --timeout 20"
@@ -38,10 +39,10 @@ def host(unformed, repository, monkeypatch):
     def play(playbooks, *arguments, **options):
         lab.happen(f"play {playbooks[0]}")
         if playbooks == ["swarm"]:
-            lab._join(host.copy)
+            lab.join(host.copy)
         return SimpleNamespace(exit_code=0, recap={})
 
-    def answer(machine, *request, original=Machine.answer):
+    def answer(machine, *request, original=engine.answer):
         """Let the swarm know the copy's machines by their declared host names."""
         hosts = {n.name: n.host_name for n in host.copy.declaration.nodes} if host.copy else {}
         for row in machine.swarm.rows["nodes"].values() if machine.swarm else ():
@@ -54,7 +55,7 @@ def host(unformed, repository, monkeypatch):
 
     monkeypatch.setattr(drill, "Engine", lambda: host)
     monkeypatch.setattr(drill, "Isolation", isolation)
-    monkeypatch.setattr(Machine, "answer", answer)
+    monkeypatch.setattr(engine, "answer", answer)
     monkeypatch.setattr("provision.cluster.act.playbooks.run", play)
     monkeypatch.setattr("provision.machines.docker.network._used_networks", lambda engine: {})
     monkeypatch.setattr(
