@@ -159,7 +159,11 @@ def call(module: str, function: str, arguments: List[Any]) -> Any:
     return getattr(importlib.import_module("provision.agent." + module), function)(*arguments)
 
 
-PROBES: Dict[str, Callable[..., Any]] = {function.__name__: function for function in (data, call)}
+# Users' checks name these in ``ClusterView.probe``.
+PROBES: Dict[str, Callable[..., Any]] = {
+    function.__name__: function
+    for function in (open_port, validity, answers_plain_rpc, consul_addresses, data, call)
+}
 
 SPEC = Spec(
     name="probe",

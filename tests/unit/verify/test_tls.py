@@ -109,3 +109,10 @@ def test_a_port_that_accepts_clients_without_a_certificate_is_found(
         server.server_close()
     assert finding.reason == "it accepts clients without a certificate"
     assert tls.tls.findings(view) == []  # The port is closed now.
+
+
+def test_own_checks_can_still_call_a_probe_by_its_name(tmp_path: Path) -> None:
+    write_certificate(tmp_path, timedelta(days=-1), timedelta(days=9))
+    node, file = Node("n1", "", "manager", ""), f"{tmp_path}/swarm/certificates/swarm-node.crt"
+    days = ClusterView([node], LocalNode(tmp_path)).probe(node, "validity", file, action="read it")
+    assert list(map(round, days)) == [9, 10]
