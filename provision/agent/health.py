@@ -95,23 +95,29 @@ def examine(program: str, error: str = "") -> Dict[str, Any]:
     }
 
 
-def restart(program: str, node: Dict[str, Any], more: List[str], error: str) -> List[str]:
+def restart(
+    program: str, node: Dict[str, Any], suspects: List[str], more: List[str], error: str
+) -> List[str]:
     """Stop a program, mend its files, and begin to start it. Return a note per file.
 
     Parameters:
         node: the addresses that new files contain.
-        more: other paths to set aside.
+        suspects: the files that ``examine`` has named.
+        more: other paths to set aside, unless the suspects turn out to be intact.
         error: why the program has failed, or "".
     """
-    files = _files(program, _unit(program), node, error)[1]
-    # The role consul replaces its files in place. Without its unit, that of the package would run.
-    files = [f for f in files if f.cure == "local" or (f.cure, program) == ("role", "docker")]
-    units = _UNITS[program] + ["containerd"] * any("io.containerd" in f.pattern for f in files)
+    units = _UNITS[program] + ["containerd"] * any("io.containerd" in path for path in suspects)
     _run("systemctl", "stop", *units)
     notes = []
     try:
         # Only now is it certain that no file is in the middle of a write.
-        files = [f for f in files if os.path.exists(f.pattern) and not f.is_whole(f.pattern)]
+        files = _files(program, _unit(program), node, error)[1] if suspects else []
+        files = [file for file in files if file.pattern in suspects]
+        if suspects and not any(file.cure == "peers" for file in files):
+            more = []
+        # The role consul replaces its files in place. Without its unit, the package's would run.
+        cures = ("local", "role") if program == "docker" else ("local",)
+        files = [file for file in files if file.fault == "damaged" and file.cure in cures]
         for file in [*files, *(start_files.File(path, bool) for path in more)]:
             if os.path.exists(file.pattern):
                 kept = start_files.set_aside(file.pattern, file.content() if file.content else None)

@@ -173,6 +173,6 @@ def _restart(operation: Operation, trouble: Trouble, paths: Sequence[str]) -> No
         operation.view.call(
             node, begin, {"node": "", "tasks": []}, [], action="prepare its restart"
         )
-    arguments = trouble.program, addresses, list(paths), trouble.reason
+    arguments = trouble.program, addresses, list(trouble.files), list(paths), trouble.reason
     for note in operation.view.call(node, health.restart, *arguments, action="repair its files"):
         operation.progress(clean(f"warning: {node.name}: unusable and {note}"))

@@ -76,7 +76,7 @@ def faults(node, error):
 
 def set_aside(node, error):
     for program in ("docker", "consul"):
-        health.restart(program, ADDRESSES, [], error)
+        health.restart(program, ADDRESSES, list(health.examine(program, error)["files"]), [], error)
     return [str(path.relative_to(node).with_suffix("")) for path in node.rglob("*.damaged-*")]
 
 
@@ -188,3 +188,14 @@ def test_settings_are_written_again_only_if_nobody_has_edited_them(node, content
 
 def test_bootstrap_is_not_advised_for_a_crash_without_a_known_cause(node):
     assert all(finding(program, PANIC).choices for program in programs.PARTS)
+
+
+@pytest.mark.parametrize("is_put_back", [True, False])
+def test_a_servers_state_is_set_aside_only_if_its_log_is_still_damaged(node, is_put_back):
+    log = node / "consul/raft/raft.db"
+    overwrite(log, 2 * PAGE, bytes(log.stat().st_size - 2 * PAGE))
+    facts = health.examine("consul", PANIC)
+    if is_put_back:
+        log.write_bytes(originals()[DATABASE])
+    health.restart("consul", ADDRESSES, list(facts["files"]), [facts["folder"]], PANIC)
+    assert log.exists() == is_put_back
