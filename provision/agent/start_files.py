@@ -38,7 +38,10 @@ _DAMAGED_LOG = re.compile(
     r"|wal: (snapshot|file) not found|failed to load any existing snapshots|log not found"
     r"|cannot use none as id|state.commit \d+ is out of range|failed to get last log"
 )
-OUTSIDE_CAUSE = re.compile(r"no space|read-only|denied|in use|too many open|allocate memory")
+OUTSIDE_CAUSE = re.compile(
+    r"no space|quota exceeded|read-only|denied|not permitted|in use|too many open|allocate memory"
+    r"|input/output error"
+)
 
 
 class File(NamedTuple):

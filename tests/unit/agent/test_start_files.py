@@ -199,3 +199,11 @@ def test_a_servers_state_is_set_aside_only_if_its_log_is_still_damaged(node, is_
         log.write_bytes(originals()[DATABASE])
     health.restart("consul", ADDRESSES, list(facts["files"]), [facts["folder"]], PANIC)
     assert log.exists() == is_put_back
+
+
+@pytest.mark.parametrize(
+    "cause", ["input/output error", "disk quota exceeded", "operation not permitted"]
+)
+def test_an_intact_log_is_not_blamed_for_an_error_of_the_system(node, cause):
+    result = finding("consul", f"failed to get last log at index 7: {cause}")
+    assert "damaged" not in str(result) and not result.repair
