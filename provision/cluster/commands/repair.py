@@ -69,6 +69,8 @@ def start_failed(operation: Operation, program: str, start: Collection[str] = ()
                 _restart(operation, trouble, paths)
         if names := [trouble.node.name for trouble, _ in todo if _needs_install(trouble)]:
             restart.configure(operation, "docker" if program == "docker" else "install", names)
+    for trouble in (trouble for trouble in troubles if trouble.obstacle):
+        operation.progress(f"warning: {trouble.obstacle}")
     return troubles
 
 
@@ -90,8 +92,8 @@ def _troubles(operation: Operation, program: str) -> list[Trouble]:
         for _ in attempts(SETTLE_TIMEOUT, 1):
             state = snapshot.of(view, node, programs.PARTS[program])
             trouble = programs.diagnose(node, program, state)
-            if trouble:
-                deliberate.refuse(deliberate.obstacles(view, node, program))
+            if trouble and (blocks := deliberate.obstacles(view, node, program)):
+                return Trouble(node, program, "", {}, blocks[0].problem, True, obstacle=blocks[0])
             if trouble is None and state.docker.swarm.get("LocalNodeState") == "locked":
                 return _expired(operation, node)
             if trouble is None or trouble.reason or trouble.files or trouble.is_off:
@@ -115,7 +117,7 @@ def _cure(trouble: Trouble, start: Collection[str]) -> str:
     if trouble.reason == programs.FATAL_UPDATE:
         return "correct"
     cures = set(trouble.files.values())
-    if "person" in cures:
+    if trouble.obstacle or "person" in cures:
         return ""
     if cures - {"peers"}:
         return f"mend {sorted(trouble.files)}"

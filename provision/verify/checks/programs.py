@@ -36,6 +36,7 @@ class Trouble:
 
     Parameters:
         answers: whether Docker runs, and only its swarm mode does not.
+        obstacle: a masked or frozen unit, which only its operator may release.
     """
 
     node: Node
@@ -46,6 +47,7 @@ class Trouble:
     is_off: bool
     answers: bool = False
     faults: Mapping[str, str] = field(default_factory=dict)
+    obstacle: Finding | None = None
 
     @property
     def is_expired(self) -> bool:
@@ -82,6 +84,8 @@ class Trouble:
         return [node for node in peers if node != self.node]
 
     def finding(self, view: ClusterView) -> Finding:
+        if self.obstacle:
+            return self.obstacle
         if self.reason == FATAL_UPDATE:
             return Finding(
                 self.node.name,

@@ -51,7 +51,7 @@ def test_deliberate_states_are_named_and_survive_a_bootstrap(cluster):
 def test_a_masked_docker_and_an_agent_that_has_left_are_named(cluster):
     cluster(f"consul --management --node {cluster.node(2)} leave")
     cluster.sh(2, "systemctl stop docker.socket docker; systemctl mask docker.service")
-    assert "has masked docker.service" in cluster("bootstrap", expect=2)
+    assert "has masked docker.service" in cluster("bootstrap", expect=1)
     assert not cluster.report()[2]
     eventually(lambda: "`consul leave`" in cluster("status --json", expect=2), "the agent is named")
     cluster.choose("allow it to start")

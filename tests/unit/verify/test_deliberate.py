@@ -7,7 +7,7 @@ import pytest
 from provision.access.view import ClusterView
 from provision.agent import deliberate as agent
 from provision.cluster.commands import repair
-from provision.errors import UsageError
+from provision.errors import MachineError
 from provision.verify import remedies
 from provision.verify.checks import consul, consul_catalog, deliberate, overlay, programs, swarm
 from tests.unit.verify.test_checks import NODES, findings_of, healthy
@@ -91,7 +91,7 @@ def test_the_drain_of_an_interrupted_command_is_not_deliberate(label):
     assert "unfinished" in finding.reason
 
 
-def test_no_command_is_advised_or_run_against_a_mask():
+def test_no_command_is_advised_or_run_against_a_mask(monkeypatch):
     api = healthy()
     units = {"docker.service": {"UnitFileState": "masked"}}
     api.bodies["/nodes"][3]["Status"]["State"] = "down"
@@ -101,9 +101,12 @@ def test_no_command_is_advised_or_run_against_a_mask():
     }
     causes = findings_of(programs.started, api)
     assert remedies.first([*findings_of(swarm.nodes, api), *causes]) is None
-    with pytest.raises(UsageError, match="n4 has masked docker") as error:
-        repair.start_failed(SimpleNamespace(view=ClusterView(NODES, api)), "docker")
-    assert "systemctl unmask docker.service" in error.value.hint
+    api.overrides["n2", "survey"] = {"dockerd": {"folder": "/swarm", "is_off": True}}
+    started, operation = [], SimpleNamespace(view=ClusterView(NODES, api), progress=print)
+    monkeypatch.setattr(repair, "_restart", lambda _, trouble, paths: started.append(trouble.node))
+    with pytest.raises(MachineError, match=r"n4 has masked.*systemctl unmask docker.service"):
+        repair.refuse(operation, repair.start_failed(operation, "docker"))
+    assert started == [NODES[1]]
 
 
 def test_only_installed_packages_count_as_held(tmp_path):
