@@ -113,6 +113,8 @@ def held_packages(
 def _paused_containers(view: ClusterView, node: Node) -> Iterator[Finding]:
     with suppress(NoAnswer):
         engine = view.engine(node, "list its containers")
+        if not engine.get("/info").get("ContainersPaused"):  # The snapshot answers this.
+            return
         rows = engine.get("/containers/json", {"filters": {"status": ["paused"]}})
         if names := sorted((row["Names"] or [row["Id"]])[0].lstrip("/") for row in rows):
             purpose = "resume them, unless a backup is running"

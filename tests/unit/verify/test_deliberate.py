@@ -36,6 +36,7 @@ def test_a_state_is_named_with_the_command_that_ends_it(source, answer, words, c
     api = healthy()
     api.overrides["n2", source] = answer
     api.overrides["n2", "survey"] = {source: answer}
+    api.overrides["n2", "/info"] = {"ContainersPaused": int(source == PAUSED)}
     api.unreachable = {"n4"}
     (finding,) = deliberate.notices(ClusterView(NODES, api))
     assert finding.node == "n2" and words in str(finding)
