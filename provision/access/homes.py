@@ -157,15 +157,14 @@ def find_copies(
     """Ask the nodes. Without ``partly``, one that cannot read a source counts as silent."""
     copies = {}
 
-    def ask(node: Node) -> Sequence[Finding]:
+    def ask(node: Node) -> None:
         with suppress(ProvisionError, TypeError, AttributeError):  # no sudo, or a malformed answer
             answer = on_node(view, node, "examine", sorted(sources), measure)
             own = {s: Copy(**row) for s, row in answer.items() if s in sources}
             if partly or not any(copy.is_unreadable for copy in own.values()):
                 copies[node.name] = own
-        return ()
 
-    view.for_each(view.nodes if sources else (), ask)
+    view.ask_each(view.nodes if sources else (), ask)
     return {node.name: copies[node.name] for node in view.nodes if node.name in copies}
 
 

@@ -100,6 +100,8 @@ def read(
     action = "report its state"
     try:
         return parse(view.call(node, survey, parts, action=action))
+    except NoAnswer as error:  # Callers tell by this name which node may hold anything.
+        raise NoAnswer(replace(error.finding, node=node.name)) from None
     except (AttributeError, LookupError, TypeError, ValueError) as error:
         raise NoAnswer.for_action(action, node, f"its answer cannot be read: {error!r}") from None
 
@@ -138,7 +140,8 @@ def of(view: ClusterView, node: Node, *parts: Part) -> NodeState:
 
 def of_all(view: ClusterView, *parts: Part) -> dict[str, NodeState]:
     """Return parts of the state of each node that answers, by name."""
-    return gather(view, view.nodes, lambda node: of(view, node, *parts))[0]
+    states, _ = view.ask_each(view.nodes, lambda node: of(view, node, *parts))
+    return {node.name: state for node, state in states.items()}
 
 
 def frozen(view: ClusterView) -> ClusterView:

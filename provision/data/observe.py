@@ -68,7 +68,7 @@ def observe(operation: Operation) -> Snapshot:
         known |= {mount.source for mount in declared_mounts(spec) if "{{" not in mount.source}
     containers, volumes, copies = list[Container](), {}, dict[str, Mapping[str, homes.Copy]]()
 
-    def ask(node: Node) -> tuple[()]:
+    def ask(node: Node) -> None:
         with suppress(ProvisionError):  # no sudo
             engine = view.engine(node, "list its containers and volumes")
             rows = engine.get("/volumes").get("Volumes") or ()
@@ -82,9 +82,8 @@ def observe(operation: Operation) -> Snapshot:
             # The last path makes a node without any data answer too.
             asked = [*filter(can_be_saved, sources), f"{STACK_FOLDERS}/.none"]
             copies.update(homes.find_copies(replace(view, nodes=[node]), asked, partly=True))
-        return ()
 
-    view.for_each(view.nodes, ask)
+    view.ask_each(view.nodes, ask)
     containers.sort(key=lambda container: (container.name, container.node))
     copies = {node: copies[node] for node in swarm.nodes if node in copies}
     return _with_names(replace(swarm, containers=containers, volumes=volumes, copies=copies))

@@ -197,12 +197,11 @@ def _paths(nodes: Nodes, request: Request) -> dict[str, set[str]]:
         paths |= {stack_folder(nodes.stack, path.relative), *(f"{name}/{e}" for e in path.entries)}
     answers = {}
 
-    def ask(node: Node) -> tuple[()]:
+    def ask(node: Node) -> None:
         with suppress(ProvisionError, TypeError):  # no sudo, or a malformed answer
             answers[node.name] = paths & set(nodes.data(node.name, "existing", sorted(paths)))
-        return ()
 
-    nodes.view.for_each(nodes.view.nodes if paths else (), ask)
+    nodes.view.ask_each(nodes.view.nodes if paths else (), ask)
     return answers
 
 

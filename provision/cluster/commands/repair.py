@@ -102,7 +102,7 @@ def _troubles(operation: Operation, program: str) -> list[Trouble]:
                 break  # A client does not finish its start without the servers.
         return None
 
-    return list(filter(None, snapshot.gather(view, view.nodes, examine)[0].values()))
+    return list(filter(None, view.ask_each(view.nodes, examine)[0].values()))
 
 
 def _expired(operation: Operation, node: Node) -> Trouble | None:

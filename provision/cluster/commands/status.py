@@ -348,14 +348,15 @@ def ask_nodes(view: ClusterView, rows: Sequence[NodeStatus]) -> list[NodeStatus]
     """Ask the Docker Engines and Consul agents of running nodes, and return the complete rows."""
     running = {row.name for row in rows if row.state == "running"}
     nodes = {node.name: node for node in view.nodes if node.name in running}
-    states, failures = snapshot.gather(
-        view, list(nodes.values()), lambda node: snapshot.of(view, node, *programs.PARTS.values())
+    states, failures = view.ask_each(
+        list(nodes.values()), lambda node: snapshot.of(view, node, *programs.PARTS.values())
     )
+    problems = {failure.node: failure.reason for failure in failures}
 
     def completed(row: NodeStatus) -> NodeStatus:
-        if row.name in states:
-            return row.with_state(states[row.name], has_consul=bool(nodes[row.name].consul))
-        return replace(row, problem=failures[row.name].reason) if row.name in failures else row
+        if (node := nodes.get(row.name)) and node in states:
+            return row.with_state(states[node], has_consul=bool(node.consul))
+        return replace(row, problem=problems.get(row.name, row.problem))
 
     rows = list(map(completed, rows))
     unformed = _unformed_parts(view, rows)

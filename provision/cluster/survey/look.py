@@ -73,15 +73,16 @@ def look(
         return [path for path in paths[node.name] if path in with_data]
 
     with _view(cluster, sessions, endpoints, new) as view:
-        nodes, failures = snapshot.gather(view, view.nodes, read_parts)
+        answers, failures = view.ask_each(view.nodes, read_parts)
+        nodes = {node.name: answer for node, answer in answers.items()}
         nodes = host_names.with_node_names(nodes, cluster.declaration.nodes)
         survey = Survey(nodes)
         # Only a manager knows which folders services mount, so these need a second request.
         paths = {name: mounted_paths(survey, node) for name, node in nodes.items()}
         mounting = [node for node in view.nodes if paths.get(node.name)]
-        folders, _ = snapshot.gather(view, mounting, read_folders)
-    nodes = {n: with_users(survey, node, folders.get(n, paths[n])) for n, node in nodes.items()}
-    return Survey(nodes, {**skip, **{n: f.reason or f.problem for n, f in failures.items()}})
+        paths |= {node.name: own for node, own in view.ask_each(mounting, read_folders)[0].items()}
+    nodes = {n: with_users(survey, node, paths[n]) for n, node in nodes.items()}
+    return Survey(nodes, {**skip, **{f.node: f.reason or f.problem for f in failures}})
 
 
 def look_at_machines(

@@ -6,7 +6,6 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from provision.access import snapshot
 from provision.access.view import ClusterView, Node
 from provision.cluster.model.upgrade_path import VERSION, numbers
 from provision.resources import resource
@@ -84,7 +83,7 @@ def is_consul_unused(view: ClusterView) -> bool:
 
 def survey(view: ClusterView, nodes: Sequence[Node]) -> dict[Node, Software]:
     """Return the software of the nodes that answer, in the order of ``nodes``."""
-    outputs, _ = snapshot.gather(
-        view, nodes, lambda n: view.output(n, "sh", "-c", SURVEY_SCRIPT, action="list its software")
+    outputs, _ = view.ask_each(
+        nodes, lambda n: view.output(n, "sh", "-c", SURVEY_SCRIPT, action="list its software")
     )
-    return {node: Software.parse(outputs[node.name]) for node in nodes if node.name in outputs}
+    return {node: Software.parse(output) for node, output in outputs.items()}

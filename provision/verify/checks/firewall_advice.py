@@ -111,15 +111,14 @@ def fixes(view: ClusterView, measurement: Measurement) -> list[Fix]:
     receivers = [node for node in view.nodes if node.name in names]
     firewalls: dict[str, tuple[Firewall, ...]] = {}
 
-    def look(node: Node) -> Iterator[Finding]:
+    def look(node: Node) -> None:
         interface = measurement.interfaces.get(node.name, ("", 0))[0]
         arguments = interface, sorted({port.number for port in ports}), addresses
         rows = view.call(node, find_firewalls, *arguments, action="read its firewall")
         with suppress(TypeError, KeyError, IndexError):
             firewalls[node.name] = tuple(tuple(row) for row in rows if _is_valid(row))
-        return iter(())
 
-    view.for_each(receivers, look)
+    view.ask_each(receivers, look)
     groups: dict[tuple[Firewall, ...], list[str]] = {}
     restricted = []
     for node in receivers:

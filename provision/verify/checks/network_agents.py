@@ -28,20 +28,18 @@ def gossip(view: ClusterView) -> Iterator[Finding]:
     """Count the peers of the ingress network, which every node joins. The fewest come first."""
     networks = view.engine(answering_manager(view), "list the swarm's networks").get("/networks")
     ingress = next((row["Id"] for row in networks if row.get("Ingress")), None)
-    peers: dict[Node, int] = {}
 
-    def count_peers(node: Node) -> tuple[()]:
-        if swarm_of(view, node).get("LocalNodeState") == "active":
-            try:
-                row = view.engine(node, "list its peers").get(f"/networks/{segment(str(ingress))}")
-            except NoAnswer as error:
-                if error.status != 404:
-                    raise
-                row = {}
-            peers[node] = len({peer["IP"] for peer in row.get("Peers") or ()})
-        return ()
+    def count_peers(node: Node) -> int | None:
+        if swarm_of(view, node).get("LocalNodeState") != "active":
+            return None
+        try:
+            row = view.engine(node, "list its peers").get(f"/networks/{segment(str(ingress))}")
+        except NoAnswer as error:
+            return 0 if error.status == 404 else None  # Other checks report silent nodes.
+        return len({peer["IP"] for peer in row.get("Peers") or ()})
 
-    view.for_each(view.nodes if ingress else (), count_peers)  # Other checks report silent nodes.
+    counts, _ = view.ask_each(view.nodes if ingress else (), count_peers)
+    peers = {node: count for node, count in counts.items() if count is not None}
     running = sum(map(bool, peers.values()))
     for node in sorted(peers, key=lambda node: (peers[node], node.swarm == "manager", node.name)):
         if 2 * peers[node] <= running:

@@ -109,13 +109,12 @@ def ports_in_use(view: ClusterView) -> list[Port]:
     """Return the cluster's ports. That of the overlay networks comes from a manager, if any."""
     numbers: list[int] = []
 
-    def ask(manager: Node) -> Iterator[Finding]:
+    def ask(manager: Node) -> None:
         info = view.engine(manager, "ask its Docker Engine", timeout=5).get("/info")
         with suppress(KeyError, TypeError, ValueError, AttributeError):
             numbers.append(int(info["Swarm"]["Cluster"].get("DataPathPort", 0)) % 65536)
-        return iter(())
 
-    view.for_each(view.managers[:_FEW], ask)
+    view.ask_each(view.managers[:_FEW], ask)
     if numbers:
         return cluster_ports(data_path_port=max(numbers))
     if view.managers:

@@ -75,7 +75,7 @@ class Trouble:
             with suppress(NoAnswer):
                 if self.program == "docker":
                     return self.node.name in {entry.name for entry in members(view, other)}
-                if consul_api.json(view, other, "/v1/status/leader", action="find the leader"):
+                if consul_api.leader(view, other):
                     return True
         return False
 
@@ -162,12 +162,12 @@ class Trouble:
 
 
 def trouble(view: ClusterView, node: Node, program: str) -> Trouble | None:
-    """Return what is wrong with a program, or None if it answers. Raises NoAnswer."""
+    """Like ``diagnose``, but read the state first. Raises NoAnswer."""
     return diagnose(node, program, snapshot.of(view, node, PARTS[program]))
 
 
 def diagnose(node: Node, program: str, state: NodeState) -> Trouble | None:
-    """Like ``trouble``, for a state that has been read."""
+    """Return what is wrong with a program, or None if it answers."""
     facts = state.docker if program == "docker" else state.consul
     if facts.has_fatal_update:
         return Trouble(node, program, "", {}, FATAL_UPDATE, False)

@@ -89,7 +89,7 @@ def test_the_table_and_the_passive_checks_share_one_request(machine):
 
 
 def test_a_view_that_is_not_frozen_sees_changes(machine):
-    assert programs.trouble(machine.view, NODE, "docker") is None
+    assert programs.started.findings(machine.view) == []
     machine.info["Swarm"] = {"LocalNodeState": "error", "Error": "crc mismatch"}
     (finding,) = programs.started.findings(machine.view)
     assert "n1 cannot start swarm mode: crc mismatch; damaged: /state;" in str(finding)
