@@ -19,7 +19,7 @@ from typing import Any, Self
 from provision.access import repairs
 from provision.access.swarm import answering_manager, node_name
 from provision.access.view import ClusterView, Finding, Node
-from provision.agent.data import UNREADABLE
+from provision.agent.data import UNREADABLE, examine
 from provision.agent.engine_api import Engine
 from provision.agent.survey.stored import may_hold_data
 from provision.errors import ProvisionError
@@ -159,7 +159,7 @@ def find_copies(
 
     def ask(node: Node) -> None:
         with suppress(ProvisionError, TypeError, AttributeError):  # no sudo, or a malformed answer
-            answer = on_node(view, node, "examine", sorted(sources), measure)
+            answer = view.call(node, examine, sorted(sources), measure, action="examine its data")
             own = {s: Copy(**row) for s, row in answer.items() if s in sources}
             if partly or not any(copy.is_unreadable for copy in own.values()):
                 copies[node.name] = own

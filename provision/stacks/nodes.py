@@ -6,9 +6,8 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import TypeVar
 
-from provision.access.homes import on_node
 from provision.access.swarm import node_name
 from provision.access.view import ClusterView
 from provision.agent.docker.registries import login_header
@@ -53,10 +52,6 @@ class Nodes:
     def ask_engines(self, ask: Callable[[Engine], T]) -> dict[str, T]:
         """Return a function's result for each Engine that answers."""
         return _in_parallel(list(self.engines), lambda node: ask(self.engines[node]))
-
-    def data(self, node: str, function: str, *arguments: Any) -> Any:
-        """Call a function of ``provision.agent.data``. Raises NoAnswer."""
-        return on_node(self.view, self.cluster.node(node), function, *arguments)
 
     def login(self, image: str) -> dict[str, str]:
         """Return the header with the login for an image's registry, if the user has allowed it."""

@@ -13,6 +13,7 @@ from typing import Any
 
 from provision.access import homes
 from provision.access.view import NoAnswer, Node
+from provision.agent import data
 from provision.agent.data import STACK_FOLDERS
 from provision.agent.docker.images import content_of, find_image, read_progress
 from provision.agent.docker.networks import swarm_networks
@@ -199,7 +200,8 @@ def _paths(nodes: Nodes, request: Request) -> dict[str, set[str]]:
 
     def ask(node: Node) -> None:
         with suppress(ProvisionError, TypeError):  # no sudo, or a malformed answer
-            answers[node.name] = paths & set(nodes.data(node.name, "existing", sorted(paths)))
+            present = nodes.view.call(node, data.existing, sorted(paths), action="find its paths")
+            answers[node.name] = paths & set(present)
 
     nodes.view.ask_each(nodes.view.nodes if paths else (), ask)
     return answers

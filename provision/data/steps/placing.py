@@ -10,8 +10,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from functools import partial
 
-from provision.access.homes import Home, Homes, constraint, label, on_node
+from provision.access.homes import Home, Homes, constraint, label
 from provision.access.swarm import answering_manager
+from provision.agent import data
 from provision.agent.engine_api import Engine
 from provision.cluster import journal
 from provision.cluster.act.steps import Action
@@ -82,7 +83,8 @@ class Transfer(Action[Operation]):
     def run(self, operation: Operation) -> None:
         cluster, sources = operation.cluster, list(self.sources)
         operation.progress(clean(self.describe().replace("copy", "copying", 1)))
-        copies = on_node(operation.view, cluster.node(self.origin), "examine", sources, False)
+        origin = cluster.node(self.origin)
+        copies = operation.view.call(origin, data.examine, sources, False, action="find its data")
         paths = {source: copy["path"] for source, copy in copies.items() if source in sources}
         archives.pipe(
             partial(archives.pack, cluster, self.origin, sources, progress=operation.progress),
@@ -124,8 +126,7 @@ class Tie(Action[Operation]):
         pins.pin(operation, answering_manager(view), counts)
         for service, steps in self.volumes.items():
             for step in (step for step in steps if step.anonymous != step.name):
-                arguments = step.anonymous, step.name, step.labels
-                on_node(view, cluster.node(step.node), "rename_volume", *arguments)
+                step.rename(view, cluster.node(step.node))
             add_mounts(Homes.read(view).engine, service, [step.mount for step in steps])
 
 
@@ -171,7 +172,10 @@ class Stop(Action[Operation]):
         remounts.stop(operation, homes, self.others, self.sources)
         for node, sources in self.sources.items():
             for _ in attempts(STOP_TIMEOUT):
-                if not (writers := on_node(operation.view, cluster.node(node), "writers", sources)):
+                writers = operation.view.call(
+                    cluster.node(node), data.writers, sources, action="list its containers"
+                )
+                if not writers:
                     break
             else:
                 raise MachineError(
@@ -233,7 +237,7 @@ class SetHomes(Action[Operation]):
         ]
         journal.MOVE.write(store, list(map(asdict, homes)))
         for node, sources in self.outdated.items():
-            on_node(view, operation.cluster.node(node), "unmark", sources)
+            view.call(operation.cluster.node(node), data.unmark, sources, action="unmark its copy")
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import IO
 
 from provision.access.homes import Home, Homes, label
-from provision.agent.data import REMOVED
+from provision.access.view import ClusterView, Node
+from provision.agent.data import REMOVED, rename_volume
+from provision.agent.data_staging import create_folder
 from provision.agent.survey.stored import SERVICE_LABEL
 from provision.cluster.data import archives
 from provision.cluster.placement.homes import marked, record
@@ -49,7 +51,10 @@ class CreateFolder(Step):
         if self.origin:
             unpack = partial(archives.unpack, nodes.cluster, self.node, self.path, {}, "seed")
             archives.pipe(self._pack, unpack)
-        nodes.data(self.node, "create_folder", self.path, bool(self.origin), self.owner)
+        node, action = nodes.cluster.node(self.node), f"create {self.path}"
+        nodes.view.call(
+            node, create_folder, self.path, bool(self.origin), self.owner, action=action
+        )
 
     def _pack(self, target: IO[bytes]) -> None:
         def owned(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
@@ -91,7 +96,11 @@ class KeepVolume(Step):
         return [Effect("move", "volume", self.name, self.node)]
 
     def run(self, nodes: Nodes) -> None:
-        nodes.data(self.node, "rename_volume", self.anonymous, self.name, self.labels)
+        self.rename(nodes.view, nodes.cluster.node(self.node))
+
+    def rename(self, view: ClusterView, node: Node) -> None:
+        action = f"keep the files of volume {self.name}"
+        view.call(node, rename_volume, self.anonymous, self.name, self.labels, action=action)
 
 
 @dataclass(frozen=True)
