@@ -65,7 +65,7 @@ def name_of_host(nodes: Sequence[Node], host_name: str) -> str:
 
 def node_name(nodes: Sequence[Node], row: Mapping[str, Any]) -> str:
     """Return the name of the node that an entry of the Engine's ``/nodes`` describes."""
-    return name_of_host(nodes, _host_name(row))
+    return name_of_host(nodes, host_name_of(row))
 
 
 def renamed(node: Node, host_name: str) -> Finding | None:
@@ -162,7 +162,7 @@ def active(all_tasks: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
     return [task for task in all_tasks if task["Status"]["State"] not in ENDED_STATES]
 
 
-def _host_name(row: Mapping[str, Any]) -> str:
+def host_name_of(row: Mapping[str, Any]) -> str:
     return str((row.get("Description") or {}).get("Hostname", ""))
 
 
@@ -180,5 +180,5 @@ def _member(name: str, row: Mapping[str, Any]) -> Member:
         labels=spec.get("Labels") or {},
         engine=str((description.get("Engine") or {}).get("EngineVersion", "")),
         authority=str((description.get("TLSInfo") or {}).get("TrustRoot", "")),
-        host_name=_host_name(row),
+        host_name=host_name_of(row),
     )

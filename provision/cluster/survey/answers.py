@@ -10,7 +10,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from provision.access import homes
-from provision.access.swarm import ENDED_STATES
+from provision.access.swarm import ENDED_STATES, host_name_of
 from provision.agent.survey.stored import may_hold_data
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey, Volume
 from provision.cluster.survey.tasks import read_schedule
@@ -39,7 +39,7 @@ def read_node(name: str, answer: Mapping[str, Any], *, is_new: bool = False) -> 
         if swarm
         else None,
         available=frozenset(
-            _host_name(row)
+            host_name_of(row)
             for row in (swarm["nodes"] if swarm else ())
             if (row["Spec"]["Availability"], row["Status"]["State"]) == ("active", "ready")
         ),
@@ -116,7 +116,7 @@ def _container(node: str, row: Mapping[str, Any]) -> Container:
 
 
 def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Service:
-    names = {node["ID"]: _host_name(node) for node in nodes}
+    names = {node["ID"]: host_name_of(node) for node in nodes}
     tasks = [(names[task["node"]], task["state"]) for task in row["tasks"] if task["node"] in names]
     home = homes.constraint(row["name"])
     constraints = tuple(str(text) for text in row["constraints"] if not homes.is_constraint(text))
@@ -130,16 +130,12 @@ def _service(row: Mapping[str, Any], nodes: Sequence[Mapping[str, Any]]) -> Serv
         binds=tuple(map(str, row["binds"])),
         running_on=frozenset(name for name, state in tasks if state not in ENDED_STATES),
         ran_on=frozenset(
-            [*(name for name, _ in tasks), *(_host_name(n) for n in nodes if meets(n, home))]
+            [*(name for name, _ in tasks), *(host_name_of(n) for n in nodes if meets(n, home))]
         ),
         allowed_on=frozenset(
-            _host_name(node) for node in nodes if all(meets(node, text) for text in constraints)
+            host_name_of(node) for node in nodes if all(meets(node, text) for text in constraints)
         ),
     )
-
-
-def _host_name(node: Mapping[str, Any]) -> str:
-    return str((node.get("Description") or {}).get("Hostname", ""))
 
 
 def meets(node: Mapping[str, Any], constraint: str) -> bool:
@@ -155,7 +151,7 @@ def meets(node: Mapping[str, Any], constraint: str) -> bool:
     platform = description.get("Platform") or {}
     actual = {
         "node.id": node["ID"],
-        "node.hostname": _host_name(node),
+        "node.hostname": host_name_of(node),
         "node.role": node["Spec"]["Role"],
         "node.ip": node["Status"].get("Addr", ""),
         "node.platform.os": platform.get("OS", ""),

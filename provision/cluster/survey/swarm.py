@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from provision.access.swarm import host_name_of
 from provision.cluster.cluster import Cluster
 from provision.cluster.model.request import ClusterRequest
 from provision.cluster.survey.changes import Change
@@ -144,9 +145,9 @@ def changes(cluster: Cluster, survey: Survey) -> Iterator[Change]:
 
 def _refuse_incomplete(swarm: _Swarm, survey: Survey) -> None:
     # A server that does not answer gets an error of its own.
-    if others := [row for row in swarm.others if _host_name(row) not in survey.silent]:
+    if others := [row for row in swarm.others if host_name_of(row) not in survey.silent]:
         names = ", ".join(
-            f"{_host_name(row)} ({row['Status'].get('Addr', 'no address')}, "
+            f"{host_name_of(row)} ({row['Status'].get('Addr', 'no address')}, "
             f"{row['Status']['State']}, ID {row['ID']})"
             for row in others
         )
@@ -188,10 +189,6 @@ def _is_established(cluster: Cluster, survey: Survey, name: str) -> bool:
 
 def _identity(node: NodeSurvey) -> str:
     return str(node.swarm.get("NodeID") or "")
-
-
-def _host_name(row: Mapping[str, Any]) -> str:
-    return str((row.get("Description") or {}).get("Hostname", ""))
 
 
 def _refusal(reason: str, fix: str) -> UsageError:

@@ -77,8 +77,10 @@ def list_services(view: ClusterView) -> list[Service]:
     rows = [row for row in rows if LABEL not in (row["Spec"].get("Labels") or {})]
     if not rows:
         return []
-    ready = {node.id: node.name for node in swarm.members(view, manager) if node.state == "ready"}
     tasks, nodes = engine.get("/tasks"), engine.get("/nodes")
+    ready = {
+        n["ID"]: swarm.node_name(view.nodes, n) for n in nodes if n["Status"]["State"] == "ready"
+    }
     services = [_service(row, assess(row, tasks, nodes), ready) for row in rows]
     wanted: dict[str, set[int]] = {}
     for port in (port for service in services for port in service.ports):

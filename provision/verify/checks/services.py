@@ -168,9 +168,8 @@ def restarts(view: ClusterView) -> Iterator[Finding]:
             if not (failed := task_history.crashes(history, now)):
                 continue
             node = task_history.node_of(view, failed[0])
-            if node and view.call(
-                node, engine_start, action="examine itself"
-            ) > task_history.seconds(failed[0]["CreatedAt"]):
+            created = task_history.seconds(failed[0]["CreatedAt"])
+            if node and view.call(node, engine_start, action="examine itself") > created:
                 continue  # It ended with its node.
             period = now - task_history.seconds(failed[-1]["CreatedAt"])
             choices = _logs(name), repairs.by_hand("deploy a version that works")

@@ -6,7 +6,6 @@ import ipaddress
 import secrets
 from collections import Counter
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from typing import Any
 
 from provision.access import repairs
@@ -19,6 +18,7 @@ from provision.access.swarm import (
     renamed,
     swarm_of,
 )
+from provision.access.task_history import seconds
 from provision.access.view import CLUSTER, ClusterView, Finding, NoAnswer, Node
 from provision.agent.engine_api import segment
 from provision.verify.checks.base import Check, check
@@ -225,18 +225,13 @@ def _remove_leftovers(view: ClusterView, manager: Node, kind: str) -> None:
     """
     query = {"filters": {"label": [LABEL]}}
     try:
-        now = _seconds(view.engine(manager, "read Docker's clock").get("/info")["SystemTime"])
+        now = seconds(view.engine(manager, "read Docker's clock").get("/info")["SystemTime"])
         for row in view.engine(manager, f"list the checks' {kind}").get(f"/{kind}", query):
-            if now - _seconds(row["CreatedAt"]) > LEFTOVER_AGE:
+            if now - seconds(row["CreatedAt"]) > LEFTOVER_AGE:
                 path = f"/{kind}/{segment(row['ID'])}"
                 view.engine(manager, f"remove one of the checks' {kind}").delete(path)
     except (NoAnswer, KeyError, TypeError, ValueError):
         return
-
-
-def _seconds(text: str) -> float:
-    moment = datetime.fromisoformat(text)
-    return (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
 
 
 @check(
