@@ -86,6 +86,7 @@ VALID = {
     "cluster import export --take-over": ("cluster export export",),
     "cluster reclaim --yes": (),
     "cluster restore --service shop_db --yes": ("cluster backup",),
+    "cluster restore --yes": ("cluster backup", leave_the_swarm),
     "cluster revoke ann --no-rotate": (grant_access,),
     "consul restore snapshot --yes": (),
     "consul rotate gossip": (),
