@@ -7,7 +7,6 @@ from typing import Any, Callable, Dict, List
 from provision.agent.docker.swarm import update_object
 from provision.agent.engine_api import Engine, EngineError, segment
 from provision.agent.survey import engine as survey
-from provision.agent.task import ModuleFailed
 
 PREFIX = "provision-lock-"
 
@@ -56,8 +55,13 @@ STEPS: Dict[str, Callable[..., Any]] = {
 }
 
 
-def run(step: str, arguments: List[Any]) -> Any:
-    """Run one of ``STEPS`` with this node's Engine."""
+def run(step: str, arguments: List[Any]) -> Dict[str, Any]:
+    """Return the ``answer`` of one of ``STEPS``, or nothing if this node manages no swarm now."""
     if not survey.is_running():  # A request to its socket would start it.
-        raise ModuleFailed("Docker does not run")
-    return STEPS[step](Engine(timeout=_TIMEOUT), *arguments)
+        return {}
+    try:
+        return {"answer": STEPS[step](Engine(timeout=_TIMEOUT), *arguments)}
+    except EngineError as error:
+        if error.status != 503 or "leader" in error.reason or "rpc error" in error.reason:
+            raise
+        return {}

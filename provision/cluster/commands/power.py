@@ -127,7 +127,7 @@ def start(
             AwaitCluster(list(stopped), timeout).bound((execution, output)),
         ]
 
-    started: Started = execute(workspace, name, plan)
+    started: Started = execute(workspace, name, plan, progress=output.progress)
     return started
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from contextvars import ContextVar
+from dataclasses import replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -15,7 +16,7 @@ from provision.cluster import ownership
 from provision.cluster.act.steps import Action, Approval, Reach, Step, carry_out, describe
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.gate import caller, other_project, unfinished
-from provision.cluster.gate.lock import Lock, Managers
+from provision.cluster.gate.lock import Lock, Managers, NoManager
 from provision.cluster.operation import Operation, convert_no_answer
 from provision.cluster.survey import owner
 from provision.cluster.survey.changes import Effect
@@ -32,6 +33,9 @@ Kind = TypeVar("Kind", bound=Operation)
 
 Planner = Callable[["Execution"], Sequence[Step]]
 """Observes a cluster and returns the steps. It changes nothing, and may be called repeatedly."""
+
+_SLOW_FAILURE = 5.0
+"""Seconds. A repair does not try again to lock after a longer failure, as without a quorum."""
 
 _running: ContextVar[tuple[Execution, ...]] = ContextVar("running", default=())
 
@@ -77,7 +81,7 @@ def execute(
         for execution in executions:
             for step in execution.steps:
                 execution.regain_lock(step)
-                result = approval.run(step)
+                result = approval.run(replace(step, run=partial(execution.run, step)))
     return result
 
 
@@ -138,7 +142,7 @@ class Execution:
         self._progress, self._notes = progress, set[tuple[str, str]]()
         self._is_planning, self._is_owner, self._observed_at = False, False, 0.0
         self._lock: Lock | None = None
-        self._had_quorum = False
+        self._is_lock_slow = self._has_warned = False
 
     @cached_property
     def sessions(self) -> SessionPool:
@@ -159,7 +163,12 @@ class Execution:
     @cached_property
     def stopped(self) -> dict[str, str]:
         """Return the machines that cannot answer before the first step, each with the reason."""
-        return _stopped(self.cluster)
+        cluster = self.cluster
+        with suppress(MachineError):  # The machines of a broken driver can still be forgotten.
+            running, skip = split_by_state(cluster.endpoints, cluster.driver.machines(cluster.spec))
+            names = cluster.endpoints.keys() - running
+            return {name: skip.get(name, "its machine is absent") for name in names}
+        return {}
 
     @cached_property
     def survey(self) -> Survey:
@@ -237,38 +246,57 @@ class Execution:
 
     def lock(self) -> bool:
         """Keep deployments out from now on, and return whether one may have outdated the plan."""
-        if self._outer or not self.store.state_file.exists():
-            return False
-        try:
-            self._lock = self._lock or self._open_lock()
-            seconds = time.monotonic() - self._observed_at
-            self._lock.acquire()
-            self._had_quorum = True
-            return self._lock.has_missed_changes(seconds)
-        except (NoAnswer, ProvisionError):  # There is no quorum, so nobody deploys.
-            return False
+        if self._acquire() and self._lock:
+            return self._lock.has_missed_changes(time.monotonic() - self._observed_at)
+        return bool(self._lock and self._lock.has_waited)
 
     def regain_lock(self, step: Step) -> None:
         """Lock again before an effect, because this machine may have slept or met an election."""
         is_due = self.needs_lock and step.effects and step is not self.steps[0]
-        if is_due and (self._had_quorum or not step.repairs):
-            self.lock()
+        if is_due and not (self._is_lock_slow and step.repairs):
+            self._acquire()
 
-    def _open_lock(self) -> Lock:
+    def run(self, step: Step) -> Any:
+        """Run a step. If it ends the quorum, unlock first, because that is impossible afterward."""
+        if self._lock:
+            leaving = {e.name for e in step.effects if e.kind in ("machine", "node")}
+            self._managers.ask_last(leaving)
+            is_final = leaving and all(other.reach is Reach.MACHINES for other in self.steps)
+            if Effect("delete", "cluster", self.store.name) in step.effects or (
+                is_final and not self._managers.have_quorum_without(leaving)
+            ):
+                self._unlock()
+        return step.run()
+
+    @cached_property
+    def _managers(self) -> Managers:
         # Agents of its own renew the lock while a step keeps the command's agents busy.
         view = self.cluster.view(self.cleanup.enter_context(self.sessions.with_own_agents()))
-        managers = Managers(view, [n for n in view.managers if self.sessions.has_reached(n.name)])
-        lock = Lock(managers, None, partial(self.progress, ""))
+        self.cleanup.callback(self._unlock)
+        # The plan's cluster may have other managers than the saved one.
+        nodes = [*self.cluster.declaration.managers, *self.read_cluster().declaration.managers]
+        return Managers(view, {node.name for node in nodes}, self.sessions.has_reached)
 
-        def release() -> None:
-            names = set(self.cluster.endpoints) if self.store.state_file.exists() else set()
-            if names and any(step.reach is Reach.MACHINES for step in self.steps):
-                names -= _stopped(self.cluster).keys()
-            managers.keep(names)
-            lock.release()
+    def _acquire(self) -> bool:
+        """Wait for the lock, and return whether this command has it. Repairs must work without."""
+        if self._outer or not self.store.state_file.exists():
+            return False
+        began, self._is_lock_slow = time.monotonic(), False
+        try:
+            self._lock = self._lock or Lock(self._managers, None, partial(self.progress, ""))
+            self._lock.acquire()
+            return True
+        except (NoAnswer, ProvisionError) as error:
+            self._is_lock_slow = time.monotonic() - began > _SLOW_FAILURE
+            if not (self._has_warned or isinstance(error, NoManager)):
+                self._has_warned = True
+                self.progress("", f"note: continuing without the cluster's lock: {error}")
+            return False
 
-        self.cleanup.callback(release)
-        return lock
+    def _unlock(self) -> None:
+        if self._lock:
+            self._lock.release()
+        self._lock = None
 
     def _operation(self, kind: type[Kind]) -> Kind:
         return kind(self.cluster, self.sessions, partial(self.progress, ""), self.subscribers)
@@ -289,16 +317,10 @@ class Execution:
         operation, is_changed = self._operation(Operation), False
         for work in unfinished.read(self.store, operation.view if asks_nodes else None):
             if work.finish and not self.check:
-                self.lock()
+                self._acquire()
                 work.finish(operation)
                 is_changed = True
             else:
                 operation.progress(f"warning: {work}")
+        self._unlock()  # A question may follow.
         return is_changed
-
-
-def _stopped(cluster: Cluster) -> dict[str, str]:
-    with suppress(MachineError):  # The machines of a broken driver can still be forgotten.
-        running, skip = split_by_state(cluster.endpoints, cluster.driver.machines(cluster.spec))
-        return {n: skip.get(n, "its machine is absent") for n in cluster.endpoints.keys() - running}
-    return {}

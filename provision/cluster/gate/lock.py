@@ -16,19 +16,20 @@ import secrets
 import socket
 import threading
 import uuid
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from provision.access.view import ClusterView, NoAnswer, Node
+from provision.access.view import TIMED_OUT, ClusterView, NoAnswer, Node
 from provision.agent.engine_api import Engine
 from provision.agent.swarm_lock import PREFIX, STEPS, run
 from provision.agent.task import ModuleFailed
 from provision.cluster.cluster import Cluster
 from provision.cluster.connections.engines import engine_errors, manager_of
 from provision.cluster.gate import caller
+from provision.cluster.model.quorum import Quorum
 from provision.errors import ProvisionError, UsageError
 from provision.terminal import clean
 from provision.threads import ThreadPool
@@ -107,14 +108,17 @@ class Lock:
     def has_missed_changes(self, seconds: float) -> bool:
         """Return whether services may have changed since some seconds before ``acquire`` ended."""
         began = datetime.fromisoformat(self._since).timestamp() - seconds
-        times = map(datetime.fromisoformat, self._call("last_updates"))
-        return self.has_waited or any(time.timestamp() > began for time in times)
+        with suppress(NoAnswer, ProvisionError):
+            times = map(datetime.fromisoformat, self._call("last_updates"))
+            return self.has_waited or any(time.timestamp() > began for time in times)
+        return True
 
     def release(self) -> None:
         """Give the lock up. If no manager answers, it expires."""
         self._ended.set()
         with suppress(NoAnswer, ProvisionError):
             if self._is_claimed:
+                self._is_claimed = False
                 self._call("release", self._labels)
         _threads.pop(self._labels["token"], None)
 
@@ -192,31 +196,48 @@ def stack_locked(
         yield cluster, engine
 
 
+class NoManager(ProvisionError):
+    """No node manages a swarm, so there is nothing to lock."""
+
+
 class Managers:
-    """Send the requests of a lock to the first manager that can answer them."""
+    """Send the requests of a lock to the first manager that can answer them.
 
-    def __init__(self, view: ClusterView, nodes: Sequence[Node]) -> None:
-        self._view, self._nodes = view, list(nodes)
+    Parameters:
+        is_up: takes a node's name. No time is spent on nodes that the command has not reached.
+    """
 
-    def keep(self, names: Collection[str]) -> None:
-        """Stop asking all other managers."""
-        self._nodes = [node for node in self._nodes if node.name in names]
+    def __init__(
+        self, view: ClusterView, names: Collection[str], is_up: Callable[[str], bool]
+    ) -> None:
+        self._view, self._is_up = view, is_up
+        self._nodes = [node for node in view.nodes if node.name in names]
+
+    def ask_last(self, names: Collection[str]) -> None:
+        self._nodes = sorted(self._nodes, key=lambda node: node.name in names)
+
+    def have_quorum_without(self, names: Collection[str]) -> bool:
+        votes = {n.name: self._is_up(n.name) and n.name not in names for n in self._nodes}
+        return Quorum("managers", votes).tolerated >= 0
 
     def __call__(self, step: str, *arguments: Any) -> Any:
         def ask(node: Node) -> Any:
             return self._view.call(node, run, step, [*arguments], action="lock the cluster")
 
-        last = self._nodes[-1:]
-        failure: Exception = ProvisionError("no manager runs")
-        for node in self._nodes:
+        nodes = [node for node in self._nodes if self._is_up(node.name)]
+        failure: Exception = NoManager("no manager runs")
+        for node in nodes:
             pool = ThreadPool(1)
-            answer = pool.submit(ask, node)
+            pending = pool.submit(ask, node)
             pool.shutdown(wait=False)
             try:
-                return answer.result(None if node in last else EXPIRY / 2)
-            except (NoAnswer, TimeoutError) as error:  # A machine without power closes no session.
+                if reply := pending.result(None if node is nodes[-1] else EXPIRY / 2):
+                    return reply["answer"]
+            except NoAnswer as error:
                 failure = error
-                self._nodes = sorted(self._nodes, key=node.__eq__)
+            except TimeoutError:  # A machine without power closes no session.
+                failure = NoAnswer.for_action("lock the cluster", node, TIMED_OUT)
+            self.ask_last([node.name])
         raise failure
 
 

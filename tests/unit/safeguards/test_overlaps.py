@@ -14,6 +14,7 @@ from provision.cluster.gate.lock import EXPIRY
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.consent import Consent
 from provision.errors import UsageError
+from tests.unit.safeguards.swarm import refusal
 
 CLUSTER, STACK = "provision-lock-cluster", "provision-lock-0123456789abcdef"
 WEB = {"image": "web:1"}
@@ -154,3 +155,59 @@ def test_a_damaged_journal_is_named_and_kept(lab):
     journal.MOVE.path(lab.store).write_bytes(bytes(8))
     assert "moving.json" in lab.run("swarm backup file", 4)
     assert journal.MOVE.exists(lab.store)
+
+
+def test_a_command_says_once_that_it_runs_unlocked(lab):
+    with lab.at("POST /configs/create"):
+        assert lab.run("node remove 3 --yes").count("without the cluster's lock") == 1
+
+
+def test_a_cluster_without_a_swarm_misses_no_lock(lab):
+    def refuse():
+        raise refusal(503, "This node is not a swarm manager.")
+
+    with lab.at("GET /configs", refuse):
+        assert "cluster's lock" not in lab.run("machine stop 3")
+
+
+def test_a_repair_takes_the_lock_once_the_swarm_has_a_leader(lab):
+    lab.swarm.has_leader = False
+    election = Step("elect", lambda: setattr(lab.swarm, "has_leader", True))
+    listing = Step("stop", lambda: lab.swarm.names("configs"), [STOP], repairs=True)
+    assert run(lab, lambda _: [election, listing]) == [CLUSTER]
+
+
+def test_a_plan_is_made_again_if_nobody_can_tell_what_has_changed(lab):
+    plans = iter([[], [LOSS]])
+    with lab.at("GET /services"), pytest.raises(UsageError, match="volume late"):
+        run(lab, lambda _: [Step("delete", pytest.fail, next(plans))], yes=True)
+
+
+def test_a_question_after_unfinished_work_holds_no_lock(lab):
+    journal.MOVE.write(lab.store, [])
+    listing, seen = Step("list", lambda: lab.swarm.names("configs"), question="?"), []
+    assert run(lab, lambda _: [listing], prompt=lambda _: seen.append(listing.run())) == [CLUSTER]
+    assert seen == [[]]
+
+
+@pytest.mark.parametrize(
+    ("line", "locks"),
+    [
+        ("stop", []),
+        ("machine stop 1", []),
+        ("down --yes", []),
+        ("machine stop 3", [CLUSTER]),
+        ("machine restart 1", [CLUSTER]),
+    ],
+)
+def test_the_lock_is_released_while_a_manager_can_still_remove_it(lab, line, locks):
+    swarm, seen = lab.swarm, []
+    with lab.at("^(stop|destroy) ", lambda: seen.append(swarm.names("configs"))):
+        lab.run(line)
+    assert (seen[0], swarm.names("configs")) == (locks, [])
+
+
+def test_start_names_the_command_that_it_waits_for(lab, monkeypatch):
+    monkeypatch.setattr("provision.cluster.commands.power._wait_until_healthy", lambda *_: None)
+    with held(lab, STACK):
+        assert "waiting for `provision other`" in lab.run("start")
