@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import partial
 
 from provision.access.agent_nodes import PasswordRefused
 from provision.access.swarm import answering_manager, member, members
@@ -11,7 +12,7 @@ from provision.cluster.consul import departure as consul_departure
 from provision.cluster.data import saved_volumes
 from provision.cluster.nodes.snapshot import ClusterState, Snapshot
 from provision.cluster.operation import Operation
-from provision.cluster.survey.look import look_at_machines
+from provision.cluster.survey.look import look, look_at_machines, split_by_state, with_disks
 from provision.cluster.survey.model import Survey
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.placement import look_at
@@ -50,7 +51,14 @@ def contents(
 ) -> Survey:
     """Return what some nodes hold now. With ``force``, a broken driver makes that unknown."""
     try:
-        return look_at_machines(cluster, sessions, parts=["engine"], disks=names)
+        machines = cluster.driver.machines(cluster.spec)
+        endpoints, skip = split_by_state(cluster.endpoints, machines)
+        workers = endpoints.keys() - {*names, *(node.name for node in cluster.declaration.managers)}
+        ask = partial(look, cluster, sessions, parts=["engine"], endpoints=endpoints)
+        survey = ask(skip=skip | dict.fromkeys(workers, "not asked"))
+        if workers and not any(n.swarm.get("ControlAvailable") for n in survey.nodes.values()):
+            survey = ask(skip=skip)  # A declared worker may be a manager.
+        return with_disks(survey, cluster, machines, names)
     except (MachineError, PasswordRefused) as error:
         if not force:
             raise

@@ -115,3 +115,10 @@ def test_a_container_that_starts_before_the_stop_keeps_its_anonymous_volume(lab,
     with lab.at("POST /services/.*/update", start):
         assert "did not stop" in lab.run("machine stop 3", 2)
     assert lab[3].is_on
+
+
+def test_only_the_plan_of_a_removal_surveys_the_other_workers(lab):
+    lab.run("node remove 3 --yes")
+    later = lab.events[lab.events.index(lab.seen("docker_node .*'drain'")[0]) :]
+    assert "lab-node-3 GET /volumes" in later
+    assert "lab-node-2 GET /volumes" not in later
