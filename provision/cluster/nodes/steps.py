@@ -138,8 +138,10 @@ class Label(NodeAction):
         return f"label {self.node}: {', '.join(changes)}"
 
     def run(self, operation: Operation, /) -> None:
-        args = {"hostname": self.identity, "labels": self.new, "labels_to_remove": self.removed}
-        row = operation.module(answering_manager(operation.view), "docker_node", args)["node"]
+        args = {"labels": self.new, "labels_to_remove": self.removed}
+        row = hold.change(operation, answering_manager(operation.view), self.identity, **args)[
+            "node"
+        ]
         text = ", ".join(map("=".join, sorted((row["Spec"].get("Labels") or {}).items())))
         operation.progress(f"{self.node}: {text or 'no labels'}")
 

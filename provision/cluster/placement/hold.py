@@ -8,7 +8,8 @@ Each change of an availability sets a label in the same request, so that it can 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
 
 from provision.access.swarm import Member, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
@@ -18,7 +19,8 @@ from provision.terminal import clean
 from provision.verify.checks.swarm import HOLD_LABEL
 from provision.waiting import attempts
 
-_TEMPORARY_ERRORS = ("leader", "deadline", "rpc error", "raft", "no answer")
+_TEMPORARY_ERRORS = ("leader", "deadline", "rpc error", "raft", "not down", "demote it first")
+"""Parts of Docker's errors during an election, or before a change has reached all managers."""
 
 
 def manager_of(view: ClusterView, identity: str, last: Node) -> Node | None:
@@ -41,16 +43,23 @@ def manager_of(view: ClusterView, identity: str, last: Node) -> Node | None:
     return None
 
 
-def change(operation: Operation, manager: Node, identity: str, **args: object) -> None:
+def change(operation: Operation, manager: Node, identity: str, **args: object) -> dict[str, Any]:
     """Change a node's entry in the swarm with the module docker_node, even during an election."""
-    for elapsed in attempts(SETTLE_TIMEOUT):
+    return run_with_retries(operation, manager, "docker_node", {"hostname": identity, **args})
+
+
+def run_with_retries(
+    operation: Operation, node: Node, module: str, args: Mapping[str, object]
+) -> dict[str, Any]:
+    """Run a module, and repeat it after temporary errors of the swarm. Raises MachineError."""
+    for _ in attempts(SETTLE_TIMEOUT):
         try:
-            operation.module(manager, "docker_node", {"hostname": identity, **args})
-            return
+            return operation.module(node, module, args)
         except MachineError as error:
-            is_temporary = any(text in error.message for text in _TEMPORARY_ERRORS)
-            if not is_temporary or elapsed >= SETTLE_TIMEOUT:
-                raise
+            failure = error
+            if not any(text in error.message for text in _TEMPORARY_ERRORS):
+                break
+    raise failure
 
 
 def pause(operation: Operation, manager: Node, identity: str, rivals: Collection[str]) -> None:

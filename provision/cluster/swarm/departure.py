@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 from provision.access.swarm import Member, answering_manager, members, swarm_of
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.cluster.model.quorum import Quorum
 from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
-from provision.errors import MachineError
-from provision.waiting import attempts
-
-RETRY_TIMEOUT = 90.0
-"""Seconds to retry a step, because the previous step reaches other managers with a delay."""
-
-_TEMPORARY_ERRORS = ("leader", "not down", "demote it first", "deadline", "rpc error", "raft")
-"""Substrings that identify transient errors, such as those during a leader election."""
 
 
 def swarm_exists(view: ClusterView) -> bool:
@@ -48,10 +39,10 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool) -> None:
         # already demoted, and the module compares the swarm's ID with the node's certificate.
         swarm_id = (swarm_of(view, manager).get("Cluster") or {}).get("ID")
         args = {"state": "absent", "force": state == "locked", "cluster_id": swarm_id}
-        _retry(lambda: operation.module(node, "docker_swarm", args))
+        hold.run_with_retries(operation, node, "docker_swarm", args)
     for entry in entries:
         args = {"state": "remove", "node_id": entry.id, "force": not is_reachable}
-        _retry(partial(operation.module, manager, "docker_swarm", args))
+        hold.run_with_retries(operation, manager, "docker_swarm", args)
     if entries or state not in ("inactive", ""):
         operation.progress(f"{node.name}: left the swarm")
 
@@ -59,8 +50,7 @@ def leave(operation: Operation, node: Node, *, is_reachable: bool) -> None:
 def demote(operation: Operation, manager: Node, entry: Member) -> None:
     """Make a manager a worker, and wait until it has left the raft group."""
     if entry.role == "manager" or entry.manager:
-        args = {"hostname": entry.id, "role": "worker"}
-        _retry(lambda: operation.module(manager, "docker_node", args))
+        hold.change(operation, manager, entry.id, role="worker")
         operation.progress(f"{entry.name}: demoted to worker")
 
 
@@ -71,15 +61,3 @@ def _membership(view: ClusterView, node: Node) -> tuple[str, str]:
     except NoAnswer:
         return "", ""
     return str(swarm.get("LocalNodeState") or "inactive"), str(swarm.get("NodeID") or "")
-
-
-def _retry(step: Callable[[], object]) -> None:
-    """Run a step, and repeat it after temporary errors for up to RETRY_TIMEOUT seconds."""
-    for elapsed in attempts(RETRY_TIMEOUT):
-        try:
-            step()
-            return
-        except MachineError as error:
-            is_temporary = any(text in error.message for text in _TEMPORARY_ERRORS)
-            if not is_temporary or elapsed >= RETRY_TIMEOUT:
-                raise

@@ -9,6 +9,7 @@ from provision.access.swarm import active, members, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.cluster.operation import Operation
+from provision.cluster.placement import hold
 from provision.cluster.survey.look import look
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import Fate, fates
@@ -117,9 +118,8 @@ def apply_availability(
     operation: Operation, manager: Node, node: Node, identity: str, availability: str
 ) -> None:
     # Without its labels, an interrupted restart no longer changes the node's availability.
-    labels = [HOLD_LABEL, RESTART_LABEL]
-    args = {"hostname": identity, "availability": availability, "labels_to_remove": labels}
-    changed = operation.module(manager, "docker_node", args)["changed"]
+    args = {"availability": availability, "labels_to_remove": [HOLD_LABEL, RESTART_LABEL]}
+    changed = hold.change(operation, manager, identity, **args)["changed"]
     state = {"drain": "drained", "pause": "paused", "active": "active"}[availability]
     operation.progress(f"{node.name}: {'' if changed else 'already '}{state}")
 
