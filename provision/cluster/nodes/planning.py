@@ -19,6 +19,7 @@ from provision.cluster.operation import Operation
 from provision.cluster.survey import effects
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import Disposal, of_ended_tasks, of_power_off
+from provision.cluster.survey.interruption import of_tasks
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import fates, services_with_data
 from provision.cluster.swarm.placement import DRAIN_TIMEOUT
@@ -229,7 +230,7 @@ def plan_stop(snapshot: Snapshot, names: Sequence[str], *, kill: bool = False) -
         tasks = [f.task for f in own if f.task.is_running and "Job" not in f.task.mode]
         finishing |= {task.service for task in tasks if task.restart != "any"}
         # Without a manager, only the containers tell which services there are.
-        verbs = {c.service: "stop" for c in node.containers if c.service and c.is_running}
+        verbs = {effect.name: "stop" for effect in of_tasks(survey, node.name)}
         for effect in _evictions(snapshot, node.name, names):
             can_move = quorum.tolerated >= 0 and effect.name not in data
             verbs[effect.name] = effect.verb if can_move else "stop"

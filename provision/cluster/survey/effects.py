@@ -10,6 +10,7 @@ from posixpath import normpath
 from provision.agent.survey.stored import METRICS, may_hold_data
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.interruption import of_containers, running_on
 from provision.cluster.survey.model import Service, Survey, Volume
 from provision.errors import UsageError
 from provision.terminal import clean
@@ -85,8 +86,8 @@ def of_ended_tasks(
     """Return the anonymous volumes with files that are lost with a node's tasks, or with some."""
     mounted = {
         volume
-        for task in (survey.nodes[name].containers if name in survey.nodes else ())
-        if task.service and task.is_running and (services is None or task.service in services)
+        for task in running_on(survey, name)
+        if task.service and (services is None or task.service in services)
         for volume in task.volumes
     }
     return [
@@ -98,11 +99,8 @@ def of_ended_tasks(
 
 def of_power_off(survey: Survey, names: Collection[str]) -> Iterator[Effect]:
     """Yield the plain containers that stop, and what Docker does not keep until the next start."""
-    for name in filter(survey.nodes.__contains__, names):
-        for container in survey.nodes[name].containers:
-            if container.is_running and not container.service:
-                verb = "delete" if container.is_temporary else "stop"
-                yield Effect(verb, "container", container.name, name)
+    for name in names:
+        yield from of_containers(survey, name, "stop")
         yield from of_temporary_containers(survey, name) + of_ended_tasks(survey, name)
 
 
@@ -113,7 +111,7 @@ def of_temporary_containers(survey: Survey, name: str) -> list[Effect]:
     return [
         volume_effect("delete", volume, "Docker deletes it when the container stops")
         for volume in volumes_on(survey, name)
-        if _ANONYMOUS.fullmatch(volume.name) and not volume.is_empty
+        if is_anonymous(volume) and not volume.is_empty
         if volume.containers and temporary.issuperset(volume.containers)
     ]
 

@@ -20,8 +20,15 @@ def of_tasks(survey: Survey, name: str, verb: str = "stop", details: str = "") -
 
 def of_engine(survey: Survey, name: str, details: str = "") -> list[Effect]:
     """Return the effects of stopping a node's Engine."""
-    return of_tasks(survey, name, "stop", details) + [
-        Effect("delete" if c.is_temporary else "stop", "container", c.name, name, details)
-        for c in running_on(survey, name)
-        if not c.service
+    return of_tasks(survey, name, "stop", details) + of_containers(survey, name, "stop", details)
+
+
+def of_containers(survey: Survey, name: str, verb: str, details: str = "") -> list[Effect]:
+    """Return an effect for each plain container that runs on a node."""
+    return [
+        Effect("delete", "container", container.name, name, details or "it was started with --rm")
+        if container.is_temporary
+        else Effect(verb, "container", container.name, name, details)
+        for container in running_on(survey, name)
+        if not container.service
     ]

@@ -12,6 +12,7 @@ from typing import Any
 
 from provision.cluster.survey.answers import meets
 from provision.cluster.survey.changes import Effect
+from provision.cluster.survey.interruption import of_containers
 from provision.cluster.survey.model import Container, NodeSurvey, Service, Survey
 from provision.cluster.survey.tasks import Schedule, Task
 from provision.errors import MachineError
@@ -149,14 +150,7 @@ def of_restart(survey: Survey, nodes: Collection[str]) -> list[Effect]:
     for name in filter(survey.nodes.__contains__, nodes):
         for fate in fates(survey, name):
             effects.append(Effect(fate.verb, "service", fate.task.service, name, fate.reason))
-        for container in survey.nodes[name].containers:
-            if not container.is_running or container.service:
-                continue
-            if container.is_temporary:
-                details = "it was started with --rm"
-                effects.append(Effect("delete", "container", container.name, name, details))
-            else:
-                effects.append(Effect("restart", "container", container.name, name))
+        effects += of_containers(survey, name, "restart")
     return list(dict.fromkeys(effects))
 
 
