@@ -24,7 +24,7 @@ from provision.cluster.placement import pins, returning
 from provision.cluster.survey import owner
 from provision.cluster.survey.consent import Consent
 from provision.cluster.survey.look import look
-from provision.cluster.swarm import aftercare, outage
+from provision.cluster.swarm import aftercare
 from provision.cluster.swarm.restart import resume, unlock_and_repair
 from provision.errors import MachineError, UsageError
 from provision.machines.driver import MachineState
@@ -213,7 +213,7 @@ def _wait_until_healthy(
     if has_swarm:
         unlock_and_repair(operation)
         resume(operation)
-        wait([*swarm.CHECKS, outage.TASKS_ARE_CURRENT])
+        wait([*swarm.CHECKS, pins.TASKS_ARE_CURRENT])
     if has_consul:
         _start_consul(operation, members)
         wait(consul.checks(cluster.consul))

@@ -12,8 +12,8 @@ from provision.access.view import ClusterView, NoAnswer
 from provision.cluster import journal
 from provision.cluster.credentials.grants import Grants
 from provision.cluster.operation import Operation
-from provision.cluster.placement import returning
-from provision.cluster.swarm import outage, recover, restart
+from provision.cluster.placement import pins, returning
+from provision.cluster.swarm import recover, restart
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.upgrade import UPGRADE_LABEL
 from provision.errors import UsageError
@@ -45,7 +45,7 @@ class Work:
 def _work(entry: journal.Entry) -> Work:
     finishers: dict[journal.Entry, Callable[[Operation], None]] = {
         journal.MOVE: returning.label_homes,
-        journal.PINS: outage.end,
+        journal.PINS: pins.release_after_outage,
     }
     return Work(entry.subject, entry.arguments, finishers.get(entry))
 

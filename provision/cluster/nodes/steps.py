@@ -17,7 +17,7 @@ from provision.cluster.operation import SETTLE_TIMEOUT, Operation
 from provision.cluster.placement import hold, pins, returning
 from provision.cluster.survey.changes import Effect
 from provision.cluster.survey.effects import Disposal, of_ended_tasks
-from provision.cluster.swarm import aftercare, outage
+from provision.cluster.swarm import aftercare
 from provision.cluster.swarm import departure as swarm_departure
 from provision.cluster.swarm.placement import apply_availability, drain, look_at
 from provision.errors import MachineError
@@ -174,7 +174,7 @@ class Unpin(NodeAction):
         return "unpin the services that run with their data again"
 
     def run(self, operation: Operation, /) -> None:
-        outage.end(operation, SETTLE_TIMEOUT)
+        pins.release_after_outage(operation, SETTLE_TIMEOUT)
 
 
 @dataclass(frozen=True)

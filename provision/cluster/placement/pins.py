@@ -9,20 +9,22 @@ the service records them, so that any later command can remove them.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from provision.access.swarm import answering_manager, members, tasks
+from provision.access.swarm import answering_manager, members, swarm_of, tasks
 from provision.access.task_history import was_stopped
-from provision.access.view import NoAnswer, Node
+from provision.access.view import ClusterView, Finding, NoAnswer, Node
 from provision.agent.docker.service_state import assess, is_periodic
 from provision.agent.engine_api import segment
 from provision.cluster import journal
 from provision.cluster.operation import Operation
 from provision.cluster.placement.rules import PIN, pin_of, pinned, unpinned
 from provision.cluster.placement.updates import amend, update
-from provision.terminal import clean
+from provision.terminal import clean, quantity
+from provision.verify.checks.base import Check
 from provision.waiting import attempts
 
 START_TIMEOUT = 120.0
@@ -141,3 +143,40 @@ def _arrival(service: str, homes: Counter[str], running: Counter[str]) -> str:
     if missed := ", ".join(homes - running):
         return clean(f"warning: service {service} runs fewer tasks than before on {missed}")
     return clean(f"service {service} runs with its data on {', '.join(sorted(running))}")
+
+
+def release_after_outage(operation: Operation, wait: float = 0) -> None:
+    """Unpin the services that run with their data again, if all nodes are back."""
+    view = operation.view
+    if exist(operation) and not view.for_each(view.nodes, view.check_connection):
+        with suppress(NoAnswer):  # `status` names the pins that stay.
+            if not TASKS_ARE_CURRENT.settle(view, wait):
+                release(operation, wait)
+
+
+def _outdated_tasks(view: ClusterView) -> list[Finding]:
+    """Find tasks that count as running, because their node has not reported their end yet."""
+    containers: set[str] = set()
+    identities: set[str | None] = set()
+
+    def list_containers(node: Node) -> Sequence[Finding]:
+        rows = view.engine(node, "list its containers").get("/containers/json")
+        containers.update(row["Id"] for row in rows)
+        identities.add(swarm_of(view, node).get("NodeID"))
+        return ()
+
+    all_tasks = tasks(view, answering_manager(view))
+    if findings := view.for_each(view.nodes, list_containers):
+        return findings
+    count = sum(
+        task["DesiredState"] == task["Status"]["State"] == "running"
+        and task.get("NodeID") in identities
+        and (container := task["Status"].get("ContainerStatus")) is not None
+        and container.get("ContainerID") not in containers
+        for task in all_tasks
+    )
+    problem = f"lists {quantity(count, 'task')} as running without a container"
+    return [Finding("the swarm", problem)] if count else []
+
+
+TASKS_ARE_CURRENT = Check("swarm.tasks", "every node has reported its tasks", _outdated_tasks)
