@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 from provision.access.view import NoAnswer
 from provision.cluster import ownership
+from provision.cluster.act import late_lock
 from provision.cluster.act.steps import Action, Approval, Reach, Step, carry_out, describe
 from provision.cluster.cluster import Cluster, no_such_cluster
 from provision.cluster.gate import caller, other_project, unfinished
@@ -253,20 +254,22 @@ class Execution:
     def regain_lock(self, step: Step) -> None:
         """Lock again before an effect, because this machine may have slept or met an election."""
         is_due = self.needs_lock and step.effects and step is not self.steps[0]
-        if is_due and not (self._is_lock_slow and step.repairs):
+        if is_due and not ((self._outer or self)._is_lock_slow and step.repairs):
             self._acquire()
 
     def run(self, step: Step) -> Any:
         """Run a step. If it ends the quorum, unlock first, because that is impossible afterward."""
-        if self._lock:
+        holder = self._outer or self
+        if holder._lock:
             leaving = {e.name for e in step.effects if e.kind in ("machine", "node")}
-            self._managers.ask_last(leaving)
+            holder._managers.ask_last(leaving)
             is_final = leaving and all(other.reach is Reach.MACHINES for other in self.steps)
             if Effect("delete", "cluster", self.store.name) in step.effects or (
-                is_final and not self._managers.have_quorum_without(leaving)
+                is_final and not holder._managers.have_quorum_without(leaving)
             ):
-                self._unlock()
-        return step.run()
+                holder._unlock()
+        with late_lock.offered(self._acquire):
+            return step.run()
 
     @cached_property
     def _managers(self) -> Managers:
@@ -279,7 +282,9 @@ class Execution:
 
     def _acquire(self) -> bool:
         """Wait for the lock, and return whether this command has it. Repairs must work without."""
-        if self._outer or not self.store.state_file.exists():
+        if self._outer:
+            return self._outer._acquire()
+        if not self.store.state_file.exists():
             return False
         began, self._is_lock_slow = time.monotonic(), False
         try:

@@ -81,7 +81,7 @@ class Lock:
             NoAnswer, TaskFailed: no manager with a quorum answers.
             UsageError: another command is changing the same stack.
         """
-        _threads[self._labels["token"]] = threading.get_ident()
+        _threads.setdefault(self._labels["token"], threading.get_ident())
         while True:
             rows = self._call("claim", self._name, self._labels)
             own = next((row for row in rows if _holder(row) == self._labels), None)

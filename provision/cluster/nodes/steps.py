@@ -139,9 +139,8 @@ class Label(NodeAction):
 
     def run(self, operation: Operation, /) -> None:
         args = {"labels": self.new, "labels_to_remove": self.removed}
-        row = hold.change(operation, answering_manager(operation.view), self.identity, **args)[
-            "node"
-        ]
+        manager = answering_manager(operation.view)
+        row = hold.change(operation, manager, self.identity, **args)["node"]
         text = ", ".join(map("=".join, sorted((row["Spec"].get("Labels") or {}).items())))
         operation.progress(f"{self.node}: {text or 'no labels'}")
 

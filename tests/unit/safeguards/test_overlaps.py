@@ -211,3 +211,10 @@ def test_start_names_the_command_that_it_waits_for(lab, monkeypatch):
     monkeypatch.setattr("provision.cluster.commands.power._wait_until_healthy", lambda *_: None)
     with held(lab, STACK):
         assert "waiting for `provision other`" in lab.run("start")
+
+
+def test_a_nested_command_locks_through_the_outer_one(lab):
+    listing = Step("list", lambda: lab.swarm.names("configs"))
+    outer = Step("call", lambda: run(lab, lambda _: [listing]), disturbs=False)
+    assert run(lab, lambda _: [outer]) == [CLUSTER]
+    assert listing.run() == []
