@@ -10,3 +10,9 @@
       ansible.builtin.reboot:
         msg: Reboot initiated by provision
         reboot_timeout: "{{ reboot_timeout | default(900) }}"
+
+    # Docker's unit waits for network-online.target, which can come minutes after SSH.
+    - name: Wait until Docker has started
+      ansible.builtin.systemd_service:
+        name: docker
+        state: started

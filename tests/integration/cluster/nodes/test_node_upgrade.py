@@ -17,7 +17,7 @@ pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
     pytest.mark.scenario,
-    pytest.mark.timeout(1800),
+    pytest.mark.timeout(3600),  # The first test also creates the nodes of three releases.
 ]
 
 NODES = (1, 2, 3)
