@@ -38,7 +38,9 @@ def simulate_engine(environment: Dict[str, str]) -> Optional[str]:
     """Return apt's simulation of an upgrade of Docker, or None if that is not from a package."""
     task = ModuleTask(_ARGS, env=environment)
     aptget.run(task, ["update"], aptget.LOCK_TIMEOUT)
-    installed = [name for name in _DOCKER if dpkg.packages().installed(name)]
+    # After a killed upgrade, a package may be only unpacked.
+    known = filter(None, map(dpkg.packages().find, _DOCKER))
+    installed = [p.name for p in known if not p.status.endswith(("config-files", "not-installed"))]
     if not set(installed) & set(ENGINE_PACKAGES):
         return None
     words = ["install", "--simulate", "--only-upgrade", "--no-install-recommends", *installed]

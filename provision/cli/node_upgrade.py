@@ -51,6 +51,7 @@ def command(
     from provision.cluster.nodes import upgrade
     from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook
     from provision.cluster.operation import Operation
+    from provision.cluster.swarm.upgrade import steps_before_plan
 
     approval = consent(yes=yes, delete_volumes=delete_volumes)
 
@@ -60,6 +61,8 @@ def command(
         if playbook:
             names = _hosts(settings(ctx), cluster, playbook, names)
             own = RunOwnPlaybook(str(playbook), partial(_play, settings(ctx), cluster, playbook))
+        if settings(ctx).check and (first := steps_before_plan(operation)):
+            return [step.bound(operation) for step in first]
         actions = upgrade.steps(operation, names or cluster.declaration.names, own)
         if not actions:
             operation.progress("there are no updates, and no reboot is needed")

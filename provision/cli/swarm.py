@@ -190,7 +190,7 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
     """
     from provision.access.swarm import answering_manager, members
     from provision.cluster.operation import SwarmOperation
-    from provision.cluster.swarm.upgrade import available, swarm_steps
+    from provision.cluster.swarm.upgrade import available, steps_before_plan, swarm_steps
 
     header, shown = ("NODE", "ROLE", "DOCKER", "CHANGES"), list[Sequence[str]]()
     plan = partial(swarm_steps, keep_backup=not no_backup, force=force)
@@ -207,7 +207,9 @@ def upgrade(ctx: click.Context, /, check: bool, no_backup: bool, force: bool) ->
         _change(ctx, show_and_plan)
     # This needs no lock, and works on an imported cluster.
     with open_operation(ctx, SwarmOperation, exclusive=False) as operation:
-        if check:
+        if check and (first := steps_before_plan(operation)):
+            describe([step.bound(operation) for step in first], click.echo)
+        elif check:
             upgrades = available(operation)
             try:
                 describe([step.bound(operation) for step in plan(operation, upgrades)], click.echo)

@@ -12,6 +12,7 @@ from provision.cluster.model.quorum import Quorum
 from provision.cluster.nodes.upgrade_plan import System, plan
 from provision.cluster.nodes.upgrade_steps import RunOwnPlaybook, reboot_reason
 from provision.cluster.operation import Operation
+from provision.cluster.swarm.comeback import awaited_services
 from provision.cluster.swarm.upgrade import call_apt, observe, parse_changes
 from provision.threads import ThreadPool
 from provision.verify.checks import consul, services
@@ -34,11 +35,11 @@ def steps(
 
     with ThreadPool(16) as pool:
         systems = dict(zip(names, pool.map(system, names), strict=True))
-    view, failing, lost = operation.view, set(), set()
-    snapshot = observe(operation)
-    if not snapshot.interrupted:
-        failing = {finding.node for finding in services.replicas.findings(view)} - {CLUSTER}
-    elif view.has_consul:
+    view, snapshot, lost = operation.view, observe(operation), set()
+    failing = {finding.node for finding in services.replicas.findings(view)} - {CLUSTER}
+    for node in map(operation.cluster.node, snapshot.interrupted):
+        failing -= {f"service {name}" for name in awaited_services(view, node)}
+    if snapshot.interrupted and view.has_consul:
         lost = {finding.node for finding in consul.autopilot.findings(view)}
     servers = Quorum("Consul servers", {n.name: not lost & {n.name, CLUSTER} for n in view.servers})
     return plan(replace(snapshot, quorums=[*snapshot.quorums, servers]), systems, failing, playbook)

@@ -12,7 +12,6 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from provision.access.snapshot import gather
 from provision.access.swarm import answering_manager, members, swarm_of
 from provision.access.view import TIMED_OUT, ClusterView, Finding, NoAnswer, Node
 from provision.cluster.operation import Operation
@@ -116,8 +115,8 @@ def keys(operation: Operation, *, save: bool = True) -> list[str]:
 
 def states(view: ClusterView) -> dict[str, str]:
     """Return each node's state in the swarm by name, with "" for nodes that do not answer."""
-    swarms, _ = gather(view, view.nodes, lambda node: swarm_of(view, node))
-    return {n.name: str(swarms.get(n.name, {}).get("LocalNodeState", "")) for n in view.nodes}
+    swarms, _ = view.ask_each(view.nodes, lambda node: swarm_of(view, node))
+    return {n.name: str(swarms.get(n, {}).get("LocalNodeState", "")) for n in view.nodes}
 
 
 def _saved_keys(secrets: dict[str, str]) -> list[str]:

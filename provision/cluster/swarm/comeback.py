@@ -11,7 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from provision.access.snapshot import gather
 from provision.access.swarm import Member, members, swarm_of, tasks
 from provision.access.view import ClusterView, NoAnswer, Node
 from provision.agent import restart as agent
@@ -64,8 +63,14 @@ def restart_docker(operation: Operation, node: Node) -> None:
 def interrupted(view: ClusterView, names: Collection[str] = ()) -> list[Node]:
     """Return the nodes that answer and have an unfinished restart. The default is to ask all."""
     nodes = [node for node in view.nodes if not names or node.name in names]
-    records, _ = gather(view, nodes, lambda node: view.call(node, agent.read, action=_FINISH))
-    return [node for node in nodes if records.get(node.name)]
+    records, _ = view.ask_each(nodes, lambda node: view.call(node, agent.read, action=_FINISH))
+    return [node for node in nodes if records.get(node)]
+
+
+def awaited_services(view: ClusterView, node: Node) -> set[str]:
+    """Return the services that ran on a node before its unfinished restart, and wait for it."""
+    record = view.call(node, agent.read, action=_FINISH) or {}
+    return {t["service"] for t in record.get("swarm", {}).get("tasks", ()) if t["must_run"]}
 
 
 def bring_back(

@@ -26,11 +26,11 @@ from provision.cluster.operation import Operation
 from provision.cluster.placement import hold
 from provision.cluster.survey.model import Survey
 from provision.cluster.survey.restart import in_order, is_idle
-from provision.cluster.swarm import rolling
+from provision.cluster.swarm import autolock, rolling
 from provision.cluster.swarm.backup import SaveState
 from provision.cluster.swarm.comeback import interrupted
 from provision.cluster.swarm.placement import look_at
-from provision.cluster.swarm.restart_steps import Maintain
+from provision.cluster.swarm.restart_steps import FinishRestarts, Maintain
 from provision.errors import MachineError, ProvisionError, UsageError
 from provision.threads import ThreadPool
 from provision.verify.checks import deliberate
@@ -89,6 +89,23 @@ def observe(operation: Operation, started: Collection[str] = ()) -> rolling.Snap
     managers = {entry.name: entry.reachability == "reachable" for entry in entries if entry.manager}
     survey = look_at(operation, operation.cluster.endpoints)
     return rolling.Snapshot(survey, unfinished, [Quorum("managers", managers)])
+
+
+def steps_before_plan(operation: Operation) -> list[FinishRestarts]:
+    """Return all that a dry run can show if a restart has left the only manager locked.
+
+    In a real run, the executor finishes that restart, and plans again.
+    """
+    view, names = operation.view, [node.name for node in operation.view.managers]
+    if (
+        len(names) > 1
+        or not interrupted(view, names)
+        or autolock.states(view)[names[0]] != "locked"
+    ):
+        return []
+    autolock.keys(operation, save=False)
+    operation.progress(f"note: {names[0]} is locked, so the upgrade is planned once it is back")
+    return [FinishRestarts(names)]
 
 
 def swarm_steps(
@@ -194,7 +211,9 @@ def package_changes(operation: Operation, node: Node) -> list[PackageChange]:
             host=node.name,
             hint="upgrade it in the same way as it was installed",
         )
-    return parse_changes(output)
+    changes = parse_changes(output)
+    # apt also lists other packages whose installation was interrupted. They need no restart.
+    return changes if any(c.old or c.name in upgrades.ENGINE_PACKAGES for c in changes) else []
 
 
 def call_apt(

@@ -4,11 +4,13 @@ import os
 import shutil
 import subprocess
 import sys
+from functools import partial
 
 import pytest
 
 from provision.agent import aptget, dpkg, process, upgrades
 from provision.agent.task import ModuleFailed
+from provision.cluster.swarm import upgrade
 from provision.cluster.swarm.upgrade import parse_changes
 from tests.waiting import eventually
 
@@ -48,9 +50,8 @@ def root(tmp_path, monkeypatch):
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    packages = dpkg.packages(str(tmp_path / "status"))
     monkeypatch.setenv("APT_CONFIG", str(tmp_path / "config"))
-    monkeypatch.setattr(dpkg, "packages", lambda: packages)
+    monkeypatch.setattr(dpkg, "packages", partial(dpkg.packages, str(tmp_path / "status")))
     monkeypatch.setattr(aptget, "LISTS", str(tmp_path / "var/lib/apt/lists"))
     monkeypatch.setattr(aptget, "_UPDATE_STAMP_FILE", str(tmp_path / "stamp"))
     monkeypatch.setattr(upgrades, "PREFERENCES", str(tmp_path / "pins"))
@@ -62,6 +63,14 @@ def test_docker_consul_and_the_users_holds_keep_their_versions(root):
     assert system == {"curl", "kernel", "kernel-2", "interrupted"}
     engine = {change.name for change in parse_changes(upgrades.simulate_engine({})) if change.old}
     assert engine == {"docker.io", "runc"}
+
+
+@pytest.mark.parametrize("state", ["installed", "unpacked"])
+def test_only_dockers_own_interrupted_installation_needs_its_upgrade(root, monkeypatch, state):
+    other = stanza("interrupted", 1, "Status: install ok unpacked")
+    (root / "status").write_text(other + stanza("docker.io", 2, f"Status: install ok {state}"))
+    monkeypatch.setattr(upgrade, "call_apt", lambda operation, node, function: function({}))
+    assert bool(upgrade.package_changes(None, None)) == (state == "unpacked")
 
 
 def replace_apt(root, monkeypatch, script):

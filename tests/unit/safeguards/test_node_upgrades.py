@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from provision.access.view import Finding
+from provision.access.view import ClusterView, Finding
+from provision.cluster.swarm import autolock
 from provision.errors import EXIT_ABORTED
 from provision.verify.checks.base import Check
 from tests.unit.safeguards.test_restarts import availabilities, interrupt
@@ -73,6 +74,36 @@ def test_a_service_that_was_broken_before_does_not_prevent_updates(lab):
     lab.failing_checks = ["swarm.services"]
     lab.run("node upgrade 3 lab-node-3")
     assert lab.seen("installs") == ["lab-node-3 installs updates"]
+
+
+@pytest.mark.parametrize(("service", "code"), [("other", 0), ("shop_db", 1)])
+def test_a_continued_upgrade_needs_only_the_services_that_it_has_stopped(
+    shop, monkeypatch, service, code
+):
+    outdate(shop, "curl")
+    with shop.at("installs", interrupt):
+        shop.run("node upgrade", EXIT_ABORTED)
+    broken = {"swarm.services": [Finding(f"service {service}", "is down", is_final=True)]}
+    monkeypatch.setattr(Check, "findings", lambda check, view: broken.get(check.name, []))
+    assert ("shop_db is down" in shop.run("node upgrade", code)) == bool(code)
+
+
+@pytest.mark.parametrize("line", ["node upgrade --check", "swarm upgrade --check"])
+def test_a_dry_run_accepts_the_only_manager_that_a_restart_left_locked(lab, monkeypatch, line):
+    def locked(view, node, request, **options):
+        if node.swarm == "manager" and request.url.endswith("/info"):
+            return '{"Swarm": {"LocalNodeState": "locked"}}'
+        return http(view, node, request, **options)
+
+    lab[1].write("updates", "kernel")
+    with lab.at("play reboot", interrupt):
+        lab.run("node upgrade", EXIT_ABORTED)
+    http = ClusterView.http
+    monkeypatch.setattr(ClusterView, "http", locked)
+    lab.refuse(line, "not in the cluster's secrets")
+    lab.store.write_secrets(lab.store.read_secrets() | {autolock.KEY: "SWMKEY-1-simulated"})
+    with lab.unchanged():
+        assert "1. finish the interrupted restart of lab-node-1" in lab.run(line)
 
 
 def test_an_interrupted_node_does_not_reboot_while_consul_needs_it(unformed, monkeypatch):
