@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
@@ -67,15 +68,8 @@ class Report:
 
     def document(self) -> dict[str, Any]:
         """Return the report as JSON-compatible data, with times rounded to milliseconds."""
-        return {**_rounded(dataclasses.asdict(self)), "passed": self.passed}
-
-
-def _rounded(value: Any) -> Any:
-    if isinstance(value, float):
-        return round(value, 3)
-    if isinstance(value, dict):
-        return {key: _rounded(item) for key, item in value.items()}
-    return [_rounded(item) for item in value] if isinstance(value, list) else value
+        text = json.dumps({**dataclasses.asdict(self), "passed": self.passed})
+        return dict(json.loads(text, parse_float=lambda number: round(float(number), 3)))
 
 
 class DrillRun:
@@ -121,7 +115,7 @@ class DrillRun:
         return moment.seconds
 
     def measure(
-        self, name: str, seconds: float, *, minimum: float | None = None, reason: str = ""
+        self, name: str, seconds: float, minimum: float | None = None, reason: str = ""
     ) -> None:
         """Record how long something took.
 
@@ -181,6 +175,11 @@ class DrillRun:
             except NoAnswer as error:
                 reason = f": {error}"
         raise MachineError(f"timed out after {timeout:g} s waiting until {description}{reason}")
+
+    def wait_and_note(self, text: str, timeout: float, condition: Callable[[], bool]) -> float:
+        """Like ``wait``, and report that it has happened."""
+        self.wait(text, timeout, condition)
+        return self.note(text)
 
     def wait_for(self, checks: Sequence[Check], timeout: float) -> float:
         """Wait until checks pass, and return the seconds since the drill began.

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from provision.access.view import Node
 from provision.cluster.drills import choice, minimum_times
 from provision.cluster.drills.drill import Drill, DrillRun, Fault
-from provision.cluster.drills.leaders import choose, new_leader
+from provision.cluster.drills.leaders import FindLeader, choose, new_leader
 from provision.cluster.drills.load import RECOVERY_TIMEOUT, BackgroundLoad, require_healthy
 from provision.cluster.drills.writers import Writers
 from provision.cluster.leaders import consul_leader, swarm_leader
@@ -15,6 +16,17 @@ ELECTION_TIMEOUT = 120.0
 
 RESCHEDULING_TIMEOUT = 180.0
 """Seconds to wait until lost tasks run on other nodes. The swarm needs about 30 s in practice."""
+
+
+def _wait_for_successor(run: DrillRun, find: FindLeader, others: list[Node], lost: Node) -> float:
+    elected_at = run.wait(
+        f"{' and '.join(node.name for node in others)} follow the same new leader",
+        ELECTION_TIMEOUT,
+        lambda: new_leader(find, run.view, others, lost) is not None,
+    )
+    successor = find(run.view, others[0])
+    run.note(f"{successor.name if successor else 'another node'} is the new leader")
+    return elected_at
 
 
 def _kill_consul_leader(run: DrillRun) -> None:
@@ -29,13 +41,7 @@ def _kill_consul_leader(run: DrillRun) -> None:
     kill = "systemctl kill -s SIGKILL consul; systemctl stop consul"
     fault = Fault(run, leader, kill, "systemctl start consul")
     run.note(f"{leader.name}, the leader of Consul: agent killed")
-    elected_at = run.wait(
-        f"{' and '.join(server.name for server in others)} follow the same new leader",
-        ELECTION_TIMEOUT,
-        lambda: new_leader(consul_leader, view, others, leader) is not None,
-    )
-    successor = consul_leader(view, others[0])
-    run.note(f"{successor.name if successor else 'another server'} is the new leader")
+    elected_at = _wait_for_successor(run, consul_leader, others, leader)
     writers.wait_for_writes(others, ELECTION_TIMEOUT)
 
     started_at = run.note(f"{leader.name}: Consul started again")
@@ -62,17 +68,10 @@ def _kill_swarm_leader(run: DrillRun) -> None:
     kill = "systemctl kill -s SIGKILL docker; systemctl stop docker.socket docker"
     fault = Fault(run, leader, kill, "systemctl start docker.socket docker")
     run.note(f"{leader.name}, the leader of the swarm: Docker Engine killed")
-    elected_at = run.wait(
-        f"{' and '.join(manager.name for manager in others.managers)} follow the same new leader",
-        ELECTION_TIMEOUT,
-        lambda: new_leader(swarm_leader, view, others.managers, leader) is not None,
-    )
-    successor = swarm_leader(view, others.managers[0])
-    run.note(f"{successor.name if successor else 'another manager'} is the new leader")
-    writable_at = run.wait(
+    elected_at = _wait_for_successor(run, swarm_leader, others.managers, leader)
+    writable_at = run.wait_and_note(
         "the swarm accepts changes", ELECTION_TIMEOUT, lambda: not swarm.write.findings(others)
     )
-    run.note("the swarm accepts changes")
     moved_at = load.service.wait_until_moved(leader, others, RESCHEDULING_TIMEOUT)
 
     started_at = run.note(f"{leader.name}: Docker Engine started again")
@@ -80,21 +79,14 @@ def _kill_swarm_leader(run: DrillRun) -> None:
     run.wait_for([swarm.nodes], RECOVERY_TIMEOUT)
     ready_at = run.note(f"all managers report {leader.name} as ready and reachable")
 
-    run.measure(
-        "new leader", elected_at - fault.began, minimum=election.seconds, reason=election.reason
-    )
+    run.measure("new leader", elected_at - fault.began, *election)
     run.measure(
         "the swarm accepts changes",
         writable_at - fault.began,
         minimum=election.seconds,
         reason="the election",
     )
-    run.measure(
-        "all replicas run on other nodes",
-        moved_at - fault.began,
-        minimum=node_down.seconds,
-        reason=node_down.reason,
-    )
+    run.measure("all replicas run on other nodes", moved_at - fault.began, *node_down)
     run.measure("redundant again after the start", ready_at - started_at)
     run.measure_consul("longest pause between writes to Consul", load.check(unaffected=view.nodes))
 

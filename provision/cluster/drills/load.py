@@ -131,10 +131,9 @@ class Service:
             MachineError: the replicas do not run in time.
         """
         description = f"all replicas run on nodes other than {lost.name}"
-        seconds = self._run.wait(
+        seconds = self._run.wait_and_note(
             description, timeout, lambda: self.runs_without(lost, view, view.managers[0])
         )
-        self._run.note(description)
         self._run.record_check(description, [])
         return seconds
 

@@ -6,9 +6,10 @@ A measured time below the minimum would show that the drill measures incorrectly
 from __future__ import annotations
 
 import re
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from provision.access.view import ClusterView, Node
+from provision.cluster.swarm.credentials import swarm_settings
 from provision.verify.checks import consul_api
 
 
@@ -60,7 +61,7 @@ def consul_heartbeat_timeout(view: ClusterView, server: Node) -> float | None:
 
 def swarm_election(view: ClusterView, manager: Node) -> Minimum:
     """Return the time until the swarm has a new leader."""
-    raft = _settings(view, manager)["Raft"]
+    raft = swarm_settings(view, manager)["Spec"]["Raft"]
     ticks, heartbeat = int(raft["ElectionTick"]), int(raft["HeartbeatTick"])
     reason = (
         f"the swarm's election timeout of {ticks} ticks of {_TICK:g} s, minus one heartbeat and "
@@ -91,9 +92,5 @@ def leader_node_down(view: ClusterView, manager: Node) -> Minimum:
 
 def _heartbeat_interval(view: ClusterView, manager: Node) -> float:
     """Return the shortest interval between a node's heartbeats, in seconds."""
-    period = float(_settings(view, manager)["Dispatcher"]["HeartbeatPeriod"]) / 1e9
+    period = float(swarm_settings(view, manager)["Spec"]["Dispatcher"]["HeartbeatPeriod"]) / 1e9
     return period - _HEARTBEAT_VARIATION
-
-
-def _settings(view: ClusterView, manager: Node) -> dict[str, Any]:
-    return dict(view.engine(manager, "read the swarm's settings").get("/swarm")["Spec"])

@@ -32,12 +32,11 @@ def _cut_power(run: DrillRun) -> None:
     powered_off_at = run.elapsed  # measured before the command, as in Fault
     outage = _PowerOutage(run, node)
     run.note(f"{node.name}: powered off")
-    down_at = run.wait(
+    down_at = run.wait_and_note(
         f"the swarm reports {node.name} as down",
         ELECTION_TIMEOUT + RESCHEDULING_TIMEOUT,
         lambda: node_state(others, manager, node) == "down",
     )
-    run.note(f"the swarm reports {node.name} as down")
     moved_at = load.service.wait_until_moved(node, others, RESCHEDULING_TIMEOUT)
     load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
 
@@ -46,12 +45,7 @@ def _cut_power(run: DrillRun) -> None:
     run.note(f"{node.name}: booted")
     ready_at, alive_at = _wait_until_back(run, node)
 
-    run.measure(
-        "reported as down by the swarm",
-        down_at - powered_off_at,
-        minimum=minimum.seconds,
-        reason=minimum.reason,
-    )
+    run.measure("reported as down by the swarm", down_at - powered_off_at, *minimum)
     run.measure(
         "all replicas run on other nodes",
         moved_at - powered_off_at,
@@ -124,12 +118,11 @@ def _reboot(run: DrillRun) -> None:
     run.note(f"{node.name}: rebooted, SSH works")
     run.wait_for([swarm.active], RECOVERY_TIMEOUT)
     ready_at, alive_at = _wait_until_back(run, node)
-    running_at = run.wait(
+    running_at = run.wait_and_note(
         "all replicas run",
         RECOVERY_TIMEOUT,
         lambda: load.service.runs_without(None, view, others.managers[0]),
     )
-    run.note("all replicas run")
     load.writers.wait_for_writes(others.nodes, RECOVERY_TIMEOUT)
 
     run.measure("SSH works", booted_at - began)
@@ -188,25 +181,16 @@ def _partition(run: DrillRun) -> None:
     role = f", the leader of {' and '.join(led_systems)}," if led_systems else ""
     run.note(f"{isolated.name}{role} is isolated from the other nodes")
     if led_consul:
-        elected_at = run.wait(
+        elected_at = run.wait_and_note(
             "the majority follows a new leader of Consul",
             ELECTION_TIMEOUT,
             lambda: new_leader(consul_leader, view, others.servers, isolated) is not None,
         )
-        run.note("the majority follows a new leader of Consul")
-        seconds, reason = election or (None, "")
-        run.measure(
-            "new leader of Consul", elected_at - fault.began, minimum=seconds, reason=reason
-        )
+        run.measure("new leader of Consul", elected_at - fault.began, *(election or (None, "")))
     resumed_at = load.writers.wait_for_writes(others.nodes, ELECTION_TIMEOUT)
     run.measure_consul("the majority accepts writes", resumed_at - fault.began)
     moved_at = _check_isolated(run, load, isolated, fault.began)
-    run.measure(
-        "all replicas run on other nodes",
-        moved_at - fault.began,
-        minimum=node_down.seconds,
-        reason=node_down.reason,
-    )
+    run.measure("all replicas run on other nodes", moved_at - fault.began, *node_down)
 
     fault.repair()
     reconnected_at = run.note(f"{isolated.name} is connected to the other nodes again")

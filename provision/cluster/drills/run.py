@@ -5,10 +5,9 @@ from __future__ import annotations
 import signal
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from types import FrameType
 
 from provision.access.agent_nodes import UnreachableNodes
 from provision.access.homes import Homes
@@ -43,8 +42,6 @@ OPT_IN_VALUE = "allowed"
 
 RETRY_INTERVAL = 0.5
 """Seconds before an unreachable node is retried. It is short, because drills time the recovery."""
-
-_TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,19 +163,12 @@ def _run(
 @contextmanager
 def _signals_as_interrupt() -> Iterator[None]:
     """Handle SIGTERM and SIGHUP like Ctrl-C, so that faults are repaired."""
-    if threading.current_thread() is not threading.main_thread():
+    with ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGTERM, signal.SIGHUP):
+                previous = signal.signal(number, signal.default_int_handler)
+                stack.callback(signal.signal, number, previous)
         yield
-        return
-
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        raise KeyboardInterrupt
-
-    handlers = {number: signal.signal(number, interrupt) for number in _TERMINATION_SIGNALS}
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
 
 
 def _target(cluster: Cluster, drills: Sequence[Drill], name: str | None) -> Node | None:
